@@ -18,7 +18,8 @@ use self::imports::Modules;
 
 /// Our crates and what each may depend on, of ours, separated by spaces.
 const ALLOWED: &[(&str, &str)] = &[
-    ("log-format", ""),
+    ("event-derive", ""),
+    ("log-format", "event-derive"),
     ("sip", ""),
     ("console", ""),
     ("rules", ""),

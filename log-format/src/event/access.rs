@@ -5,12 +5,12 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Actor, Fields};
+use super::{Actor, ListFields};
 use crate::ids::{CredentialId, HostId};
 use crate::time::Timestamp;
 
 /// A user signed in at a host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SignedIn {
     /// The new session.
     pub session: CredentialId,
@@ -23,25 +23,8 @@ pub struct SignedIn {
     pub by: Actor,
 }
 
-impl SignedIn {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            session,
-            host,
-            address,
-            at,
-            by,
-        } = self;
-        out.word("session", session);
-        out.word("host", host);
-        out.word("address", address);
-        out.word("at", at);
-        out.actor(by);
-    }
-}
-
 /// Failed sign-ins at a host since its last such report.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SignInsFailed {
     pub host: HostId,
     /// The time of the first failure, by the host's clock.
@@ -54,56 +37,22 @@ pub struct SignInsFailed {
 impl SignInsFailed {
     /// Maximum addresses of one report, which is kept for ever.
     pub const MAX_ADDRESSES: usize = 16;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            since,
-            count,
-            addresses,
-        } = self;
-        out.word("host", host);
-        out.word("since", since);
-        out.word("count", count);
-        out.list("addresses", addresses.iter());
-    }
 }
 
 /// A host has accepted these sessions in the last minutes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SessionsUsed {
     pub sessions: Vec<CredentialId>,
     /// The time of use, by the host's clock.
     pub at: Timestamp,
 }
 
-impl SessionsUsed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { sessions, at } = self;
-        out.list("sessions", sessions.iter());
-        out.word("at", at);
-    }
-}
-
 /// These sessions are invalid from this entry on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SessionsEnded {
     pub sessions: Vec<CredentialId>,
     pub cause: SessionEnd,
     pub by: Actor,
-}
-
-impl SessionsEnded {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            sessions,
-            cause,
-            by,
-        } = self;
-        out.list("sessions", sessions.iter());
-        out.word("cause", cause.name());
-        out.actor(by);
-    }
 }
 
 named! {
@@ -120,29 +69,17 @@ named! {
 }
 
 /// Names the caller who asked for the other events of its entry. The entry names the host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ChangeRequested {
     pub by: Actor,
     /// The credential that the caller presented.
     pub credential: Credential,
 }
 
-impl ChangeRequested {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            by,
-            credential: Credential { kind, id, address },
-        } = self;
-        out.actor(by);
-        out.word("credential", kind.name());
-        out.word("id", id);
-        out.word("address", address);
-    }
-}
-
 /// One use of a credential, without its secret.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Credential {
+    #[field(name = "credential")]
     pub kind: CredentialKind,
     /// The credential's public id.
     pub id: CredentialId,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Subject};
+use super::{Fields, ListFields, Subject};
 use crate::ids::HostId;
 use crate::time::Timestamp;
 
@@ -89,38 +89,28 @@ fn list_alerts(alerts: &[Alert], out: &mut Fields) {
 }
 
 /// Alerts have begun, or are still open when their silence ends.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AlertsRaised {
+    #[field(with = list_alerts)]
     pub alerts: Vec<Alert>,
     /// Whether they are silenced, so that no message goes out.
+    #[field(name = "silenced")]
     pub is_silenced: bool,
-}
-
-impl AlertsRaised {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        list_alerts(&self.alerts, out);
-        out.word("silenced", self.is_silenced);
-    }
 }
 
 /// Alerts are over.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AlertsEnded {
     /// The alerts, as they were raised.
+    #[field(with = list_alerts)]
     pub alerts: Vec<Alert>,
     /// Whether they are silenced, so that no message goes out.
+    #[field(name = "silenced")]
     pub is_silenced: bool,
 }
 
-impl AlertsEnded {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        list_alerts(&self.alerts, out);
-        out.word("silenced", self.is_silenced);
-    }
-}
-
 /// An administrator wants no messages about an alert for a time.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AlertSilenced {
     /// The alert's id.
     pub alert: String,
@@ -130,26 +120,11 @@ pub struct AlertSilenced {
     pub seconds: u32,
 }
 
-impl AlertSilenced {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("alert", &self.alert);
-        out.string("kind", &self.kind);
-        out.word("seconds", self.seconds);
-    }
-}
-
 /// An administrator has ended an alert whose subject will not come back, such as a removed trunk.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AlertDismissed {
     /// The alert's id.
     pub alert: String,
     /// The alert's kind.
     pub kind: String,
-}
-
-impl AlertDismissed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("alert", &self.alert);
-        out.string("kind", &self.kind);
-    }
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Person, Text};
+use super::{ListFields, Person, Text};
 use crate::ids::CredentialId;
 use crate::time::Timestamp;
 
@@ -42,68 +42,40 @@ impl fmt::Display for ApiTokenId {
 }
 
 /// Restricts a token to fewer rights than its owner has. The default restricts nothing.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 #[serde(rename = "Narrowing")]
 pub struct TokenRestrictions {
+    #[field(name = "read_only")]
     pub is_read_only: bool,
     /// The customers that the token may access; empty means all of the owner's.
     #[serde(rename = "partitions")]
+    #[field(name = "only_in")]
     pub customers: Vec<String>,
     /// The networks from which the token may be used; empty means all.
+    #[field(name = "only_from")]
     pub networks: Vec<IpNet>,
     /// When the token expires; `None`: never.
     pub until: Option<Timestamp>,
 }
 
-impl TokenRestrictions {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            is_read_only,
-            customers,
-            networks,
-            until,
-        } = self;
-        out.word("read_only", is_read_only);
-        out.strings("only_in", customers);
-        out.list("only_from", networks.iter());
-        if let Some(until) = until {
-            out.word("until", until);
-        }
-    }
-}
-
 /// An API token was created.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ApiTokenCreated {
     /// The token's owner.
     pub user: Person,
     pub token: ApiTokenId,
     /// The owner's description of the token.
+    #[field(name = "token_name")]
     pub name: String,
     /// SHA-256 of the whole token.
+    #[field(skip)]
     pub hash: [u8; 32],
     #[serde(rename = "narrowing")]
     pub restrictions: TokenRestrictions,
 }
 
-impl ApiTokenCreated {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            user,
-            token,
-            name,
-            hash: _,
-            restrictions,
-        } = self;
-        user.list_fields(out);
-        out.word("token", token);
-        out.string("token_name", name);
-        restrictions.list_fields(out);
-    }
-}
-
 /// These API tokens are invalid from this entry on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ApiTokensRevoked {
     /// The tokens' owner.
     pub user: Person,
@@ -111,16 +83,8 @@ pub struct ApiTokensRevoked {
     pub tokens: Vec<ApiTokenId>,
 }
 
-impl ApiTokensRevoked {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, tokens } = self;
-        user.list_fields(out);
-        out.list("tokens", tokens.iter());
-    }
-}
-
 /// The last use of a token at a host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TokenUse {
     pub token: ApiTokenId,
     /// The time of use, by the host's clock.
@@ -131,23 +95,8 @@ pub struct TokenUse {
     pub client: Text,
 }
 
-impl TokenUse {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            token,
-            at,
-            address,
-            client,
-        } = self;
-        out.word("token", token);
-        out.word("at", at);
-        out.word("address", address);
-        out.text("client", client);
-    }
-}
-
 /// The tokens that were used at a host in the last minute.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ApiTokensUsed {
     /// At most [`Self::MAX_USES`].
     pub uses: Vec<TokenUse>,
@@ -156,11 +105,4 @@ pub struct ApiTokensUsed {
 impl ApiTokensUsed {
     /// Maximum uses of one report.
     pub const MAX_USES: usize = 256;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { uses } = self;
-        for token_use in uses {
-            token_use.list_fields(out);
-        }
-    }
 }

@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Country, Fields, Text};
+use super::{Country, Fields, ListFields, Text};
 
 /// A source triggered a rule at a victim.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AttackObserved {
     /// From the packet's IP header, never from its text.
     pub source: IpAddr,
@@ -43,49 +43,11 @@ pub struct AttackObserved {
     pub country: Option<Country>,
 }
 
-impl AttackObserved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            source,
-            source_port,
-            victim,
-            victim_port,
-            attack,
-            rule,
-            evidence,
-            sanction,
-            user_agent,
-            known_user_agent,
-            count,
-            scope,
-            account,
-            line,
-            country,
-        } = self;
-        out.word("source", source);
-        out.word("source_port", source_port);
-        out.word("victim", victim);
-        out.word("victim_port", victim_port);
-        out.word("attack", attack.name());
-        out.word("rule", rule.name());
-        out.word("evidence", evidence.name());
-        out.word("sanction", sanction.name());
-        out.text("user_agent", user_agent);
-        out.word("known_user_agent", known_user_agent);
-        out.word("count", count);
-        out.word("scope", scope);
-        out.text("account", account);
-        out.text("line", line);
-        if let Some(country) = country {
-            out.word("country", country);
-        }
-    }
-}
-
 /// An observation worth reporting that is no attack, or that is not punished as one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NoteObserved {
     /// Its kind.
+    #[field(name = "note")]
     pub kind: NoteKind,
     /// From the packet's IP header, never from its text. For [`NoteKind::SpoofSuspected`], the
     /// forged address.
@@ -108,37 +70,6 @@ pub struct NoteObserved {
     pub count: u32,
     /// First line of the packet, without secrets; may be empty.
     pub line: Text,
-}
-
-impl NoteObserved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            kind,
-            source,
-            source_port,
-            victim,
-            victim_port,
-            attack,
-            rule,
-            account,
-            user_agent,
-            count,
-            line,
-        } = self;
-        out.word("note", kind.name());
-        out.word("source", source);
-        out.word("source_port", source_port);
-        out.word("victim", victim);
-        out.word("victim_port", victim_port);
-        out.word("attack", attack.name());
-        if let Some(rule) = rule {
-            out.word("rule", rule.name());
-        }
-        out.text("account", account);
-        out.text("user_agent", user_agent);
-        out.word("count", count);
-        out.text("line", line);
-    }
 }
 
 named! {
@@ -377,26 +308,25 @@ impl fmt::Display for Scope {
 
 /// The failed authentications of one interval, by source and rule; at most
 /// [`AuthFailuresCounted::MAX_DELTAS`] counts.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AuthFailuresCounted {
     /// In order of source and rule.
+    #[field(with = list_deltas)]
     pub deltas: Vec<AuthFailureDelta>,
 }
 
-impl AuthFailuresCounted {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        for AuthFailureDelta {
-            source,
-            rule,
-            proven,
-            unproven,
-        } in &self.deltas
-        {
-            out.word(
-                "strikes",
-                format_args!("{source}/{}/{proven}+{unproven}", rule.name()),
-            );
-        }
+fn list_deltas(deltas: &[AuthFailureDelta], out: &mut Fields) {
+    for AuthFailureDelta {
+        source,
+        rule,
+        proven,
+        unproven,
+    } in deltas
+    {
+        out.word(
+            "strikes",
+            format_args!("{source}/{}/{proven}+{unproven}", rule.name()),
+        );
     }
 }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Actor, ApiTokenId, Fields, Problem};
+use super::{Actor, ApiTokenId, ListFields, Problem};
 use crate::ids::{BatchId, HostId, RunId, ServerId, TaskId, UserId};
 
 named! {
@@ -25,42 +25,32 @@ named! {
 }
 
 /// An action with its settings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct BatchWork {
+    #[field(name = "work")]
     pub action: BatchAction,
     /// The target of a move; `None`: the cluster chooses one for each server.
     pub to: Option<HostId>,
     /// How long each server may wait for a moment without a call; `None` means no waiting.
+    #[field(name = "deadline_seconds")]
     pub idle_seconds: Option<u32>,
 }
 
 /// A user has requested the same work on many servers.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct BatchOrdered {
     pub batch: BatchId,
     pub work: BatchWork,
     /// The servers, in the order in which their work begins.
+    #[field(count)]
     pub servers: Vec<ServerId>,
     pub by: Actor,
     /// The user with whose rights each item is done; `None`: a host's own administrator.
+    #[field(skip)]
     pub user: Option<UserId>,
     /// The token that narrows these rights.
+    #[field(skip)]
     pub token: Option<ApiTokenId>,
-}
-
-impl BatchOrdered {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("batch", self.batch);
-        out.word("work", self.work.action.name());
-        if let Some(host) = &self.work.to {
-            out.word("to", host);
-        }
-        if let Some(seconds) = &self.work.idle_seconds {
-            out.word("deadline_seconds", seconds);
-        }
-        out.word("servers", self.servers.len());
-        out.actor(&self.by);
-    }
 }
 
 /// The state of the work on one server of a batch.
@@ -90,32 +80,19 @@ pub struct BatchItem {
 }
 
 /// Items of a batch have begun or ended.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct BatchAdvanced {
     pub batch: BatchId,
     /// The items in their new states.
     #[serde(rename = "turns")]
+    #[field(name = "servers", count)]
     pub items: Vec<BatchItem>,
     /// The user who requested the batch, and so is the author of the entry's other events.
     pub by: Actor,
 }
 
-impl BatchAdvanced {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("batch", self.batch);
-        out.word("servers", self.items.len());
-        out.actor(&self.by);
-    }
-}
-
 /// The servers that still wait in a batch are skipped.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct BatchCancelled {
     pub batch: BatchId,
-}
-
-impl BatchCancelled {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("batch", self.batch);
-    }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
+use super::ListFields;
 use super::named::named;
 use crate::ids::HostId;
 
@@ -24,41 +24,25 @@ named! {
 }
 
 /// The state of a network's bridge on a host has changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct BridgeObserved {
     pub host: HostId,
     /// The network's name.
+    #[field(name = "name")]
     pub network: String,
+    #[field(name = "bridge_state")]
     pub state: BridgeState,
-}
-
-impl BridgeObserved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            network,
-            state,
-        } = self;
-        out.word("host", host);
-        out.string("name", network);
-        out.word("bridge_state", state.name());
-    }
 }
 
 /// The hosts' first reports have shown whether the cluster or the administrator manages a network.
 /// This stays fixed until the network is removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkClassified {
     /// The network's name.
+    #[field(name = "name")]
     pub network: String,
     /// Whether the cluster manages the network, so that hosts create its bridge and are its
     /// gateway.
+    #[field(name = "own")]
     pub is_own: bool,
-}
-
-impl NetworkClassified {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("name", &self.network);
-        out.word("own", self.is_own);
-    }
 }

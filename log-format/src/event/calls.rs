@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
+use super::{Fields, ListFields};
 
 /// How long calls are kept. 0 days: not at all.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CallRetention {
     /// How many days SIP messages are kept.
     pub message_days: u16,
@@ -40,52 +40,31 @@ impl CallRetention {
 }
 
 /// The cluster or a customer has a new retention for calls.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CallRecordsSet {
     /// The customer; `None`: the cluster.
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: Option<String>,
     pub retention: CallRetention,
     /// The maximum size of each host's call records; `None` for a customer.
     pub size_bytes: Option<u64>,
 }
 
-impl CallRecordsSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        if let Some(customer) = &self.customer {
-            out.string("partition", customer);
-        }
-        out.word("message_days", self.retention.message_days);
-        out.word("summary_days", self.retention.summary_days);
-        if let Some(bytes) = &self.size_bytes {
-            out.word("size_bytes", bytes);
-        }
-    }
-}
-
 /// A user reads the calls of a telephone system.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CallsRead {
     /// A server's name, or the address of a named system.
     pub system: String,
     /// The customer that owns the system.
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
     /// Whether the user reads SIP messages, and not only summaries.
+    #[field(with = list_access)]
     pub has_messages: bool,
 }
 
-impl CallsRead {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("system", &self.system);
-        out.string("partition", &self.customer);
-        out.word(
-            "access",
-            if self.has_messages {
-                "messages"
-            } else {
-                "list"
-            },
-        );
-    }
+fn list_access(has_messages: &bool, out: &mut Fields) {
+    out.word("access", if *has_messages { "messages" } else { "list" });
 }

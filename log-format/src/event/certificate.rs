@@ -3,58 +3,45 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Sealed, Subject};
+use super::{ListFields, Sealed, Subject};
 use crate::time::Timestamp;
 
 /// The settings for an ACME certificate authority (CA).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AcmeSettings {
     /// The URL of the CA's ACME directory.
     pub directory: String,
     /// The account's contact.
+    #[field(name = "contact")]
     pub email: String,
     /// The root certificates, as PEM, that verify the directory's server in place of the system's.
+    #[field(name = "own_ca", is_some)]
     pub directory_ca: Option<String>,
     /// The name of the hook that sets records in DNS.
+    #[field(or_default)]
     pub dns_hook: Option<String>,
     /// Whether the directory may have a private address, because it was set at a host's shell.
+    #[field(skip)]
     pub may_be_inside: bool,
 }
 
 /// The cluster has an ACME account at a CA.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AcmeSet {
     pub settings: AcmeSettings,
     /// The account's key, as PKCS #8.
+    #[field(skip)]
     pub key: Sealed,
 }
 
-impl AcmeSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("directory", &self.settings.directory);
-        out.string("contact", &self.settings.email);
-        out.word("own_ca", self.settings.directory_ca.is_some());
-        out.string(
-            "dns_hook",
-            self.settings.dns_hook.as_deref().unwrap_or_default(),
-        );
-    }
-}
-
 /// The provider has chosen the names for which a customer may get certificates.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CertificateNamesGiven {
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
     /// The names; `*.example.com` stands for all below that domain.
     pub names: Vec<String>,
-}
-
-impl CertificateNamesGiven {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.customer);
-        out.strings("names", &self.names);
-    }
 }
 
 named! {
@@ -71,40 +58,37 @@ named! {
 }
 
 /// A name was added to a certificate or removed from it, or a renewal was asked for.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CertificateChanged {
     /// The server; `None`: the console.
+    #[field(last)]
     pub server: Option<Subject>,
     /// The name in DNS.
+    #[field(name = "dns_name")]
     pub name: String,
     pub change: CertificateChange,
     /// Whether the change counts against the customer's limit of ACME orders.
+    #[field(skip)]
     pub is_charged: bool,
 }
 
-impl CertificateChanged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("dns_name", &self.name);
-        out.word("change", self.change.name());
-        if let Some(server) = &self.server {
-            server.list_fields(out);
-        }
-    }
-}
-
 /// A CA has issued a certificate.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CertificateIssued {
     /// The server; `None`: the console.
+    #[field(last)]
     pub server: Option<Subject>,
     pub names: Vec<String>,
     /// The URL of the CA's directory.
+    #[field(skip)]
     pub directory: String,
     /// The serial number, in hexadecimal.
     pub serial: String,
+    #[field(skip)]
     pub renew_at: Timestamp,
     pub expires_at: Timestamp,
     /// The private key followed by the chain, as PEM.
+    #[field(skip)]
     pub pem: Sealed,
 }
 
@@ -127,30 +111,25 @@ impl CertificateIssued {
             < chosen;
         (!window.contains(&self.renew_at) && !is_too_late).then_some(chosen)
     }
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.strings("names", &self.names);
-        out.string("serial", &self.serial);
-        out.word("expires_at", self.expires_at);
-        if let Some(server) = &self.server {
-            server.list_fields(out);
-        }
-    }
 }
 
 /// An order for a certificate has failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CertificateFailed {
     /// The server; `None`: the console.
+    #[field(last)]
     pub server: Option<Subject>,
     /// The names of the order.
     pub names: Vec<String>,
     /// The time of the failure, by the leader's clock.
+    #[field(skip)]
     pub at: Timestamp,
     pub problem: String,
     /// The error of the DNS hook, if that has failed. Only the provider sees it.
+    #[field(skip)]
     pub hook_problem: Option<String>,
     /// The time before which the CA accepts no further order.
+    #[field(skip)]
     pub not_before: Option<Timestamp>,
 }
 
@@ -162,20 +141,13 @@ impl CertificateFailed {
     pub fn is_rate_limited(&self) -> bool {
         self.problem.starts_with(Self::RATE_LIMITED)
     }
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.strings("names", &self.names);
-        out.string("problem", &self.problem);
-        if let Some(server) = &self.server {
-            server.list_fields(out);
-        }
-    }
 }
 
 /// A CA has asked for another renewal time (RFC 9773), as it does after a revocation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RenewalRescheduled {
     /// The server; `None`: the console.
+    #[field(last)]
     pub server: Option<Subject>,
     /// The certificate's names.
     pub names: Vec<String>,
@@ -183,95 +155,61 @@ pub struct RenewalRescheduled {
     pub renew_at: Timestamp,
 }
 
-impl RenewalRescheduled {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.strings("names", &self.names);
-        out.string("serial", &self.serial);
-        out.word("renew_at", self.renew_at);
-        if let Some(server) = &self.server {
-            server.list_fields(out);
-        }
-    }
-}
-
 /// A host has put a certificate into a server, or has failed to.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CertificateInstalled {
     pub subject: Subject,
     /// The certificate's serial number.
     pub serial: String,
     /// The start time in the log of the server's current run.
+    #[field(skip)]
     pub run: Timestamp,
     /// Whether the server was seen to show the certificate on port 5061.
+    #[field(name = "in_use")]
     pub is_in_use: bool,
     /// The guest's error message, if the installation has failed.
+    #[field(or_default)]
     pub problem: Option<String>,
-}
-
-impl CertificateInstalled {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.string("serial", &self.serial);
-        out.word("in_use", self.is_in_use);
-        out.string("problem", self.problem.as_deref().unwrap_or_default());
-    }
 }
 
 /// The public part of a server's certificate. With it the certificate can be revoked, also after
 /// its key is erased in the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CertificateNoted {
+    #[field(last)]
     pub subject: Subject,
     pub names: Vec<String>,
     /// The URL of the CA's directory.
+    #[field(skip)]
     pub directory: String,
     pub serial: String,
+    #[field(skip)]
     pub expires_at: Timestamp,
     /// The certificate without its chain, as DER.
+    #[field(skip)]
     pub certificate: Vec<u8>,
-}
-
-impl CertificateNoted {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.strings("names", &self.names);
-        out.string("serial", &self.serial);
-        self.subject.list_fields(out);
-    }
 }
 
 /// The keys of a server's certificates could not be withheld from a copy, or from a new owner. The
 /// certificates are to be replaced and revoked.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct KeysExposed {
     pub subject: Subject,
     /// Whether another customer gets the keys.
+    #[field(name = "new_owner")]
     pub has_new_owner: bool,
 }
 
-impl KeysExposed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("new_owner", self.has_new_owner);
-    }
-}
-
 /// A CA has revoked a certificate whose key was exposed, or has declined to.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CertificateRevoked {
     /// The server, as it was when it got the certificate.
+    #[field(last)]
     pub subject: Subject,
     /// The certificate's names.
     pub names: Vec<String>,
     pub serial: String,
     /// Why the certificate stays valid; `None` if it is revoked.
+    #[field(or_default)]
     pub problem: Option<String>,
-}
-
-impl CertificateRevoked {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.strings("names", &self.names);
-        out.string("serial", &self.serial);
-        out.string("problem", self.problem.as_deref().unwrap_or_default());
-        self.subject.list_fields(out);
-    }
 }

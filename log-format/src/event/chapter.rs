@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Actor, AttackKind, Fields};
+use super::{Actor, AttackKind, Fields, ListFields};
 use crate::ids::{ChapterNumber, HostId, LogIndex};
 use crate::time::Timestamp;
 
 /// Every host seals the entries after the previous chapter, up to and including `last`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ChapterCut {
     /// The chapter, one more than the previous one.
     pub chapter: ChapterNumber,
@@ -15,80 +15,39 @@ pub struct ChapterCut {
     pub last: LogIndex,
 }
 
-impl ChapterCut {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { chapter, last } = self;
-        out.word("chapter", chapter);
-        out.word("last", last);
-    }
-}
-
 /// The leader's seal of a chapter.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ChapterSealed {
     pub chapter: ChapterNumber,
     /// The seal's hash.
+    #[field(hex)]
     pub seal: [u8; 32],
 }
 
-impl ChapterSealed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { chapter, seal } = self;
-        out.word("chapter", chapter);
-        out.bytes("seal", seal);
-    }
-}
-
 /// A host signed a seal with the key that it announced.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SealWitnessed {
     pub chapter: ChapterNumber,
     pub host: HostId,
     /// The host's Ed25519 signature of the seal's hash (RFC 8032), 64 bytes.
+    #[field(hex)]
     pub signature: Vec<u8>,
 }
 
-impl SealWitnessed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            chapter,
-            host,
-            signature,
-        } = self;
-        out.word("chapter", chapter);
-        out.word("host", host);
-        out.bytes("signature", signature);
-    }
-}
-
 /// A host has saved the state at the end of a chapter.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct StateSaved {
     pub chapter: ChapterNumber,
     pub host: HostId,
     /// The version of the state's format. Only states of the same version can be compared.
     pub form: u32,
     /// The state's hash.
+    #[field(hex)]
     pub hash: [u8; 32],
 }
 
-impl StateSaved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            chapter,
-            host,
-            form,
-            hash,
-        } = self;
-        out.word("chapter", chapter);
-        out.word("host", host);
-        out.word("form", form);
-        out.bytes("hash", hash);
-    }
-}
-
 /// The attack data of all chapters up to this one is erased on every host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RetentionCut {
     /// The last chapter whose attack data is erased.
     pub chapter: ChapterNumber,
@@ -97,39 +56,27 @@ pub struct RetentionCut {
     pub by: Actor,
 }
 
-impl RetentionCut {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { chapter, last, by } = self;
-        out.word("chapter", chapter);
-        out.word("last", last);
-        out.actor(by);
-    }
-}
-
 /// Counts that remain of a chapter's attack data, without addresses.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AttackRolledUp {
     pub chapter: ChapterNumber,
     /// The counts, in order of day, host and attack.
+    #[field(with = list_counts)]
     pub counts: Vec<AttackCount>,
 }
 
-impl AttackRolledUp {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { chapter, counts } = self;
-        out.word("chapter", chapter);
-        for AttackCount {
-            day,
-            host,
-            attack,
-            count,
-        } in counts
-        {
-            out.word(
-                "attacks",
-                format_args!("{day}/{host}/{}/{count}", attack.name()),
-            );
-        }
+fn list_counts(counts: &[AttackCount], out: &mut Fields) {
+    for AttackCount {
+        day,
+        host,
+        attack,
+        count,
+    } in counts
+    {
+        out.word(
+            "attacks",
+            format_args!("{day}/{host}/{}/{count}", attack.name()),
+        );
     }
 }
 

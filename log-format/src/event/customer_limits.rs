@@ -2,64 +2,51 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, ServerOption, ServerSpec, Subject};
+use super::{Fields, ListFields, ServerOption, ServerSpec, Subject};
 use crate::ids::{ServerId, TaskId};
 
 /// The provider has set limits for one server of a customer, or for all of them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct LimitsImposed {
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
     /// The server; `None`: every server of the customer.
     #[serde(rename = "vps")]
+    #[field(name = "id", list)]
     pub server: Option<ServerId>,
     /// The limits that were named. One with its default value is lifted.
+    #[field(with = list_limits)]
     pub limits: Vec<ServerOption>,
     /// The grace period that the provider has given the server.
+    #[field(list)]
     pub grace_seconds: Option<u32>,
 }
 
-impl LimitsImposed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.customer);
-        out.list("id", self.server.iter());
-        out.list(
-            "limits",
-            self.limits
-                .iter()
-                .map(|limit| format!("{}/{limit}", limit.name())),
-        );
-        out.list("grace_seconds", self.grace_seconds.iter());
-    }
+fn list_limits(limits: &[ServerOption], out: &mut Fields) {
+    out.list(
+        "limits",
+        limits
+            .iter()
+            .map(|limit| format!("{}/{limit}", limit.name())),
+    );
 }
 
 /// A customer has asked for a task that creates no server, so its resources count for the
 /// customer's quotas.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TaskCharged {
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
 }
 
-impl TaskCharged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.task);
-    }
-}
-
 /// A server's volume is larger than its settings say, or is no longer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct VolumeMeasured {
     pub subject: Subject,
     /// A container's data, or a machine's whole disk with the files beside it.
     pub bytes: u64,
-}
-
-impl VolumeMeasured {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("bytes", self.bytes);
-    }
 }
 
 /// A cluster whose state was restored had a server with these settings.
@@ -70,8 +57,8 @@ pub struct ServerRemembered {
     pub profile: ServerSpec,
 }
 
-impl ServerRemembered {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for ServerRemembered {
+    fn list_fields(&self, out: &mut Fields) {
         out.string("vps", &self.profile.name);
         out.word("id", self.server);
         out.string("partition", &self.profile.customer);
@@ -79,14 +66,8 @@ impl ServerRemembered {
 }
 
 /// The days and months of usage follow another time zone.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct BillingZoneSet {
     /// The IANA name, such as `Europe/Berlin`.
     pub time_zone: String,
-}
-
-impl BillingZoneSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("time_zone", &self.time_zone);
-    }
 }

@@ -6,12 +6,12 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{AttackKind, Evidence, Fields, Rule, Sanction, Scope, Text};
+use super::{AttackKind, Evidence, Fields, ListFields, Rule, Sanction, Scope, Text};
 use crate::ids::BlockId;
 use crate::time::Timestamp;
 
 /// A dynamic block began. It ends by itself at `until`, also on hosts that are cut off.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AddressBlocked {
     /// The block's identity: the id of the command that made it.
     pub block: BlockId,
@@ -26,28 +26,8 @@ pub struct AddressBlocked {
     /// The number of this dynamic block within the threshold's window, from 1; 0 if it does not
     /// count.
     #[serde(rename = "strikes")]
+    #[field(name = "strikes")]
     pub block_count: u32,
-}
-
-impl AddressBlocked {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            block,
-            source,
-            scope,
-            sanction,
-            reason,
-            until,
-            block_count,
-        } = self;
-        out.word("block", block);
-        out.word("source", source);
-        out.word("scope", scope);
-        out.word("sanction", sanction.name());
-        reason.list_fields(out);
-        out.word("until", until);
-        out.word("strikes", block_count);
-    }
 }
 
 /// Why an address was blocked.
@@ -75,8 +55,8 @@ pub enum BlockReason {
     },
 }
 
-impl BlockReason {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for BlockReason {
+    fn list_fields(&self, out: &mut Fields) {
         match self {
             Self::Attack {
                 rule,
@@ -111,18 +91,10 @@ pub enum Actor {
 }
 
 /// All blocks of an address ended, and so did its own entry on the denylist.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AddressReleased {
     pub source: IpAddr,
     pub cause: ReleaseCause,
-}
-
-impl AddressReleased {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { source, cause } = self;
-        out.word("source", source);
-        cause.list_fields(out);
-    }
 }
 
 /// Why an address was released.
@@ -135,8 +107,8 @@ pub enum ReleaseCause {
     },
 }
 
-impl ReleaseCause {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for ReleaseCause {
+    fn list_fields(&self, out: &mut Fields) {
         match self {
             Self::Expired => out.word("cause", "expired"),
             Self::Manual { by } => {
@@ -148,26 +120,14 @@ impl ReleaseCause {
 }
 
 /// An address or network is blocked until a given time or for good.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AddressDenied {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
     pub reason: DenyReason,
     /// When the entry expires; `None`: it stays until an administrator removes it.
+    #[field(with = list_expiry)]
     pub until: Option<Timestamp>,
-}
-
-impl AddressDenied {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            network,
-            reason,
-            until,
-        } = self;
-        out.word("network", network);
-        reason.list_fields(out);
-        list_expiry(*until, out);
-    }
 }
 
 /// Why an address is denied.
@@ -188,8 +148,8 @@ pub enum DenyReason {
     },
 }
 
-impl DenyReason {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for DenyReason {
+    fn list_fields(&self, out: &mut Fields) {
         match self {
             Self::Threshold { blocks, last } => {
                 out.word("blocks", blocks);
@@ -204,30 +164,16 @@ impl DenyReason {
 }
 
 /// An address or network is never blocked, until a given time or for good.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AddressAllowed {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
     /// When the entry expires; `None`: it stays until an administrator removes it.
+    #[field(with = list_expiry)]
     pub until: Option<Timestamp>,
     pub by: Actor,
     /// A note; may be empty.
     pub note: Text,
-}
-
-impl AddressAllowed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            network,
-            until,
-            by,
-            note,
-        } = self;
-        out.word("network", network);
-        list_expiry(*until, out);
-        out.actor(by);
-        out.text("note", note);
-    }
 }
 
 named! {
@@ -243,7 +189,7 @@ named! {
 
 /// An address or network was removed from a list; all other rules about it remain. If an
 /// administrator removes a network from the denylist that is not on it, its temporary block ends.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AddressDelisted {
     pub list: AddressList,
     /// The network; a single address is a full-length prefix.
@@ -251,21 +197,8 @@ pub struct AddressDelisted {
     pub cause: ReleaseCause,
 }
 
-impl AddressDelisted {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            list,
-            network,
-            cause,
-        } = self;
-        out.word("list", list.name());
-        out.word("network", network);
-        cause.list_fields(out);
-    }
-}
-
 /// Adds a list entry's expiry to the fields. An entry without one stays until it is removed.
-fn list_expiry(until: Option<Timestamp>, out: &mut Fields) {
+fn list_expiry(until: &Option<Timestamp>, out: &mut Fields) {
     match until {
         Some(until) => out.word("until", until),
         None => out.word("until", "removed"),

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
 use super::named::named;
+use super::{Fields, ListFields};
 use crate::ids::HostId;
 
 named! {
@@ -106,44 +106,34 @@ impl HostEncryption {
 }
 
 /// A host has new keys, or its tunnels have changed their encryption.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct EncryptionObserved {
     pub host: HostId,
+    #[field(with = list_seen)]
     pub seen: HostEncryption,
 }
 
-impl EncryptionObserved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let peers = |is_encrypted: bool| {
-            let matching_ends = self
-                .seen
-                .tunnels
-                .iter()
-                .filter(move |end| end.key_slot.is_some() == is_encrypted);
-            matching_ends.map(|end| end.peer)
-        };
-        out.word("host", self.host);
-        out.word(
-            "lack",
-            self.seen.obstacle.map_or("none", EncryptionObstacle::name),
-        );
-        out.word("generation", self.seen.generation().unwrap_or_default());
-        out.list("encrypted", peers(true));
-        out.list("clear", peers(false));
-    }
+fn list_seen(seen: &HostEncryption, out: &mut Fields) {
+    let peers = |is_encrypted: bool| {
+        let matching_ends = seen
+            .tunnels
+            .iter()
+            .filter(move |end| end.key_slot.is_some() == is_encrypted);
+        matching_ends.map(|end| end.peer)
+    };
+    out.word(
+        "lack",
+        seen.obstacle.map_or("none", EncryptionObstacle::name),
+    );
+    out.word("generation", seen.generation().unwrap_or_default());
+    out.list("encrypted", peers(true));
+    out.list("clear", peers(false));
 }
 
 /// A user has chosen which tunnels are encrypted, or has asked for new keys.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct EncryptionSet {
     pub encrypt: Encrypt,
     /// The hosts rotate their keys until they have at least this generation.
     pub generation: u32,
-}
-
-impl EncryptionSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("encrypt", self.encrypt.name());
-        out.word("generation", self.generation);
-    }
 }

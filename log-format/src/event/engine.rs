@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{CpuModel, Fields, Sealed};
+use super::{CpuModel, ListFields, Sealed};
 
 named! {
     /// The technology that runs a server.
@@ -183,22 +183,15 @@ pub struct HostCapabilities {
 }
 
 /// How a server was stopped.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Stop {
     /// Whether the server shut down within the grace period; otherwise it was killed.
+    #[field(name = "graceful")]
     pub is_graceful: bool,
     /// The seconds that the server was given to shut down before being killed.
     pub grace_seconds: u32,
     /// The milliseconds from the stop signal until the server had stopped.
     pub took_millis: u64,
-}
-
-impl Stop {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("graceful", self.is_graceful);
-        out.word("grace_seconds", self.grace_seconds);
-        out.word("took_millis", self.took_millis);
-    }
 }
 
 named! {
@@ -229,10 +222,11 @@ named! {
 }
 
 /// A failure, with a code for programs and a message for people.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Problem {
     pub code: ProblemCode,
     /// What happened and how to fix it: one line without control characters.
+    #[field(name = "problem")]
     pub detail: String,
 }
 
@@ -255,11 +249,6 @@ impl Problem {
             code,
             detail: printable_chars.take(Self::MAX_DETAIL).collect(),
         }
-    }
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("code", self.code.name());
-        out.string("problem", &self.detail);
     }
 }
 

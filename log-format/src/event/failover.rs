@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
+use super::ListFields;
 use super::named::named;
 use crate::ids::{HostId, TaskId};
 
@@ -22,60 +22,41 @@ named! {
 }
 
 /// The failover settings of a replication job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct FailoverPolicy {
     /// Who starts a takeover.
+    #[field(name = "failover")]
     pub mode: FailoverMode,
     /// The age of a recovery point above which a takeover must be started manually; `None`: the
     /// limit follows from the job's interval.
+    #[field(list)]
     pub max_age_seconds: Option<u32>,
 }
 
 /// The failover settings of a replication job changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FailoverSet {
     pub schedule: String,
     pub policy: FailoverPolicy,
 }
 
-impl FailoverSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("schedule", &self.schedule);
-        out.word("failover", self.policy.mode.name());
-        out.list("max_age_seconds", self.policy.max_age_seconds.iter());
-    }
-}
-
 /// A task waits for a moment without a call until a deadline.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TaskDeadlineSet {
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
     /// The seconds from this event until the deadline.
     pub seconds: u32,
 }
 
-impl TaskDeadlineSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.task);
-        out.word("seconds", self.seconds);
-    }
-}
-
 /// A host is to be emptied of its servers, or to get them back.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct DrainSet {
     pub host: HostId,
     /// Whether the host is being emptied, and accepts no new servers.
+    #[field(name = "draining")]
     pub is_draining: bool,
     /// The seconds from this event until the servers move even if they have calls.
     pub deadline_seconds: u32,
-}
-
-impl DrainSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("host", self.host);
-        out.word("draining", self.is_draining);
-        out.word("deadline_seconds", self.deadline_seconds);
-    }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Protocol};
+use super::{Fields, ListFields, Protocol};
 use crate::ids::HostId;
 
 /// Why a reachable host cannot keep servers in service.
@@ -23,27 +23,25 @@ pub enum HostFault {
 }
 
 /// A host's fault has begun, or is over.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FaultObserved {
     pub host: HostId,
+    #[field(with = list_fault)]
     pub fault: HostFault,
     /// How long the fault has lasted so far; `None` if it is over.
+    #[field(name = "over", is_none)]
     pub seconds: Option<u32>,
 }
 
-impl FaultObserved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let (fault, name) = match &self.fault {
-            HostFault::Stalled => ("stalled", String::new()),
-            HostFault::Uplink(network) => ("uplink", network.clone()),
-            HostFault::Pool(pool) => ("pool", pool.clone()),
-            HostFault::Route(network) => ("route", network.clone()),
-            HostFault::Tunnel(peer) => ("tunnel", peer.to_string()),
-            HostFault::Port(protocol, port) => ("port", format!("{} {port}", protocol.name())),
-        };
-        out.word("host", self.host);
-        out.word("fault", fault);
-        out.string("name", &name);
-        out.word("over", self.seconds.is_none());
-    }
+fn list_fault(fault: &HostFault, out: &mut Fields) {
+    let (fault, name) = match fault {
+        HostFault::Stalled => ("stalled", String::new()),
+        HostFault::Uplink(network) => ("uplink", network.clone()),
+        HostFault::Pool(pool) => ("pool", pool.clone()),
+        HostFault::Route(network) => ("route", network.clone()),
+        HostFault::Tunnel(peer) => ("tunnel", peer.to_string()),
+        HostFault::Port(protocol, port) => ("port", format!("{} {port}", protocol.name())),
+    };
+    out.word("fault", fault);
+    out.string("name", &name);
 }

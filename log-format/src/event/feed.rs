@@ -3,10 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Actor, FeedEvent, Fields, RuleMode, SharedFile, Text};
+use super::{Actor, FeedEvent, ListFields, RuleMode, SharedFile, Text};
 
 /// A feed was added or its subscription changed, or it is to be fetched at once.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FeedSubscribed {
     /// The feed's name in this cluster.
     pub feed: Text,
@@ -18,40 +18,15 @@ pub struct FeedSubscribed {
     pub by: Actor,
 }
 
-impl FeedSubscribed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            feed,
-            url,
-            lasts_seconds,
-            mode,
-            by,
-        } = self;
-        out.text("feed", feed);
-        out.text("url", url);
-        out.word("lasts_seconds", lasts_seconds);
-        out.word("mode", mode.name());
-        out.actor(by);
-    }
-}
-
 /// The cluster no longer follows a feed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FeedUnsubscribed {
     pub feed: Text,
     pub by: Actor,
 }
 
-impl FeedUnsubscribed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { feed, by } = self;
-        out.text("feed", feed);
-        out.actor(by);
-    }
-}
-
 /// A feed was fetched.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FeedRefreshed {
     pub feed: Text,
     /// The shared file with the feed's entries.
@@ -63,35 +38,11 @@ pub struct FeedRefreshed {
     pub left_out: u32,
 }
 
-impl FeedRefreshed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            feed,
-            file: SharedFile { digest, size },
-            entries,
-            left_out,
-        } = self;
-        out.text("feed", feed);
-        out.word("file", digest);
-        out.word("size", size);
-        out.word("entries", entries);
-        out.word("left_out", left_out);
-    }
-}
-
 /// A feed was not fetched, or its new file is suspicious.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FeedFailed {
     pub feed: Text,
     pub reason: Text,
-}
-
-impl FeedFailed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { feed, reason } = self;
-        out.text("feed", feed);
-        out.text("reason", reason);
-    }
 }
 
 impl FeedEvent {

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Mac, Sealed, Subject};
+use super::{Fields, ListFields, Mac, Sealed, Subject};
 use crate::ids::{Epoch, HostId, ServerId};
 
 named! {
@@ -20,30 +20,17 @@ named! {
 }
 
 /// A network's fencing method has changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkFenceSet {
     /// The network's name.
     pub name: String,
     pub fence: NetworkFence,
 }
 
-impl NetworkFenceSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("name", &self.name);
-        out.word("fence", self.fence.name());
-    }
-}
-
 /// The cluster has a key with which its hosts sign their frames on the phones' networks.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FenceKeySet {
     pub key: Sealed,
-}
-
-impl FenceKeySet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("key", self.key.key);
-    }
 }
 
 named! {
@@ -74,38 +61,35 @@ pub struct GuestPath {
 }
 
 /// The result of a host's probe of a network has changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PathProbed {
     pub host: HostId,
     /// The network's name.
     pub network: String,
+    #[field(with = list_path)]
     pub path: GuestPath,
 }
 
-impl PathProbed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let GuestPath {
-            gateway,
-            filter,
-            peers,
-            ..
-        } = &self.path;
-        let peers_with_heard = |is_heard| {
-            peers
-                .iter()
-                .filter(move |peer| peer.1 == is_heard)
-                .map(|peer| peer.0)
-        };
-        out.word("host", self.host);
-        out.string("network", &self.network);
-        out.string(
-            "gateway",
-            &gateway.map(|mac| mac.to_string()).unwrap_or_default(),
-        );
-        out.word("filter", filter.map_or("none", BridgeFilter::name));
-        out.list("heard", peers_with_heard(true));
-        out.list("unheard", peers_with_heard(false));
-    }
+fn list_path(path: &GuestPath, out: &mut Fields) {
+    let GuestPath {
+        gateway,
+        filter,
+        peers,
+        ..
+    } = path;
+    let peers_with_heard = |is_heard| {
+        peers
+            .iter()
+            .filter(move |peer| peer.1 == is_heard)
+            .map(|peer| peer.0)
+    };
+    out.string(
+        "gateway",
+        &gateway.map(|mac| mac.to_string()).unwrap_or_default(),
+    );
+    out.word("filter", filter.map_or("none", BridgeFilter::name));
+    out.list("heard", peers_with_heard(true));
+    out.list("unheard", peers_with_heard(false));
 }
 
 named! {
@@ -135,7 +119,7 @@ named! {
 }
 
 /// The fencing of servers by their gateway has reached another stage.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct FenceStageSet {
     /// The servers, at most [`Self::MAX`].
     pub servers: Vec<ServerId>,
@@ -145,49 +129,32 @@ pub struct FenceStageSet {
 impl FenceStageSet {
     /// The most servers in one event.
     pub const MAX: usize = 1_000;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.list("servers", self.servers.iter());
-        out.word("stage", self.stage.name());
-    }
 }
 
 /// A standby host has probed servers on the phones' network, since their host is silent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServersAsked {
     /// The standby host.
     pub host: HostId,
     /// The servers, at most [`FenceStageSet::MAX`].
     pub servers: Vec<ServerId>,
     /// Whether the servers answer; `None` if the host no longer knows.
+    #[field(with = list_answer)]
     pub answer: Option<bool>,
 }
 
-impl ServersAsked {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("host", self.host);
-        out.list("servers", self.servers.iter());
-        out.word(
-            "answer",
-            self.answer
-                .map_or("unknown", |answers| if answers { "yes" } else { "no" }),
-        );
-    }
+fn list_answer(answer: &Option<bool>, out: &mut Fields) {
+    out.word(
+        "answer",
+        answer.map_or("unknown", |answers| if answers { "yes" } else { "no" }),
+    );
 }
 
 /// A user has started a server from its recovery point on a host that was cut off from the others.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerRanAlone {
     pub subject: Subject,
     pub host: HostId,
     /// The server's new epoch. The previous one belongs to the data that is left behind.
     pub epoch: Epoch,
-}
-
-impl ServerRanAlone {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("host", self.host);
-        out.word("epoch", self.epoch);
-    }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use super::ListFields;
 use crate::seal::hex;
 
 /// The SHA-256 of a file's content, which serves as the file's name.
@@ -12,8 +13,11 @@ use crate::seal::hex;
 pub struct FileDigest([u8; 32]);
 
 /// A file that hosts share.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ListFields,
+)]
 pub struct SharedFile {
+    #[field(name = "file")]
     pub digest: FileDigest,
     /// The length in bytes.
     pub size: u64,

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Sealed, Subject};
+use super::{Fields, ListFields, Sealed, Subject};
 use crate::ids::{RecoveryPointId, TaskId};
 
 /// What a user does inside a server.
@@ -65,77 +65,65 @@ impl GuestAccess {
 
 /// A user was granted access to the inside of a server. The access begins only after this event is
 /// committed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerEntered {
     pub subject: Subject,
     /// What the user does there.
+    #[field(with = list_access)]
     pub access: GuestAccess,
 }
 
-impl ServerEntered {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("access", self.access.name());
-        match &self.access {
-            GuestAccess::Command { program, user } => {
-                out.string("program", program);
-                out.string("guest_user", user);
-            }
-            GuestAccess::Shell { user } => out.string("guest_user", user),
-            GuestAccess::Output
-            | GuestAccess::Console
-            | GuestAccess::Screen
-            | GuestAccess::Password => {}
-            GuestAccess::Download { path, point } => {
-                out.string("path", path);
-                if let Some(point) = point {
-                    out.word("point", point);
-                }
-            }
-            GuestAccess::Upload { path } => out.string("path", path),
-            GuestAccess::Export(point) => point.iter().for_each(|point| out.word("point", point)),
+fn list_access(access: &GuestAccess, out: &mut Fields) {
+    out.word("access", access.name());
+    match access {
+        GuestAccess::Command { program, user } => {
+            out.string("program", program);
+            out.string("guest_user", user);
         }
+        GuestAccess::Shell { user } => out.string("guest_user", user),
+        GuestAccess::Output
+        | GuestAccess::Console
+        | GuestAccess::Screen
+        | GuestAccess::Password => {}
+        GuestAccess::Download { path, point } => {
+            out.string("path", path);
+            if let Some(point) = point {
+                out.word("point", point);
+            }
+        }
+        GuestAccess::Upload { path } => out.string("path", path),
+        GuestAccess::Export(point) => point.iter().for_each(|point| out.word("point", point)),
     }
 }
 
 /// A task that makes a server also gives it SSH keys, variables or SIP accounts.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct GuestSetupSealed {
     /// The task, which starts in the same entry.
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
     /// The keys, variables and accounts, encrypted. Their key is deleted when the task ends.
+    #[field(skip)]
     pub setup: Sealed,
 }
 
-impl GuestSetupSealed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.task);
-    }
-}
-
 /// What a network gives its servers beside their addresses.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct NetworkServices {
     /// The name servers of the network's guests; empty: those of their host.
+    #[field(name = "dns")]
     pub name_servers: Vec<IpAddr>,
     /// Whether the guests reach other networks under their host's address.
+    #[field(name = "nat")]
     pub has_nat: bool,
 }
 
 /// The name servers of a network changed, or its NAT was switched on or off.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkServicesSet {
     /// The network's name.
     pub name: String,
     /// The name servers and the NAT from now on.
     pub services: NetworkServices,
-}
-
-impl NetworkServicesSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("name", &self.name);
-        out.list("dns", self.services.name_servers.iter());
-        out.word("nat", self.services.has_nat);
-    }
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Actor, EnforcementMode, Fields, HostEvent, Text};
+use super::{Actor, EnforcementMode, Fields, HostEvent, ListFields, Text};
 use crate::ids::{HostId, JoinTokenId, OriginSequence};
 use crate::time::Timestamp;
 
@@ -27,7 +27,7 @@ impl HostEvent {
 }
 
 /// A host belongs to the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostEnrolled {
     pub host: HostId,
     /// The display name.
@@ -39,29 +39,6 @@ pub struct HostEnrolled {
     pub role: HostRole,
     /// The join token that the host used; `None` if it is in the start-up configuration.
     pub token: Option<JoinTokenId>,
-}
-
-impl HostEnrolled {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            name,
-            addresses,
-            peer,
-            role,
-            token,
-        } = self;
-        out.word("host", host);
-        out.text("name", name);
-        out.list("addresses", addresses.iter());
-        if let Some(peer) = peer {
-            out.word("peer", peer);
-        }
-        out.word("role", role.name());
-        if let Some(token) = token {
-            out.word("token", token);
-        }
-    }
 }
 
 /// The role that a host may take in the cluster.
@@ -88,85 +65,43 @@ impl HostRole {
 }
 
 /// A host answers again.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostActive {
     pub host: HostId,
 }
 
-impl HostActive {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("host", self.host);
-    }
-}
-
 /// A host has not answered for fifteen seconds.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostInactive {
     pub host: HostId,
     /// When the leader last received a message from the host.
     pub last_heard: Timestamp,
 }
 
-impl HostInactive {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, last_heard } = self;
-        out.word("host", host);
-        out.word("last_heard", last_heard);
-    }
-}
-
 /// A host no longer belongs to the cluster; its id is never used again.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostRemoved {
     pub host: HostId,
     pub by: Actor,
 }
 
-impl HostRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, by } = self;
-        out.word("host", host);
-        out.actor(by);
-    }
-}
-
 /// A host signs chapter seals with this key from now on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostKeyAnnounced {
     pub host: HostId,
     /// The host's Ed25519 public key (RFC 8032).
+    #[field(hex)]
     pub key: [u8; 32],
 }
 
-impl HostKeyAnnounced {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, key } = self;
-        out.word("host", host);
-        out.bytes("key", key);
-    }
-}
-
 /// A host runs other versions than it has last reported.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostVersionsReported {
     pub host: HostId,
     /// The version of Palisade.
     pub version: Text,
     /// The release of the kernel.
     pub kernel: Text,
-}
-
-impl HostVersionsReported {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            version,
-            kernel,
-        } = self;
-        out.word("host", host);
-        out.text("version", version);
-        out.text("kernel", kernel);
-    }
 }
 
 /// A host's old address, and the one that replaces it.
@@ -177,7 +112,7 @@ pub struct AddressChange {
 }
 
 /// A host has reported other addresses.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostRenumbered {
     pub host: HostId,
     /// The host's own addresses, which are never blocked.
@@ -185,34 +120,22 @@ pub struct HostRenumbered {
     /// The address at which peers reach the host; `None`: as in each host's start-up configuration.
     pub peer: Option<SocketAddr>,
     /// The replaced addresses, whose forwards move to the new ones.
+    #[field(with = list_changed)]
     pub changed: Vec<AddressChange>,
 }
 
-impl HostRenumbered {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            addresses,
-            peer,
-            changed,
-        } = self;
-        out.word("host", host);
-        out.list("addresses", addresses.iter());
-        if let Some(peer) = peer {
-            out.word("peer", peer);
-        }
-        out.list(
-            "changed",
-            changed
-                .iter()
-                .map(|AddressChange { old, new }| format!("{old}>{new}")),
-        );
-    }
+fn list_changed(changed: &[AddressChange], out: &mut Fields) {
+    out.list(
+        "changed",
+        changed
+            .iter()
+            .map(|AddressChange { old, new }| format!("{old}>{new}")),
+    );
 }
 
 /// A reinstalled machine gets the servers, copies and duties of the host that it was. The same
 /// entry removes that host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostReplaced {
     /// The host's id before the reinstallation.
     pub former: HostId,
@@ -220,16 +143,9 @@ pub struct HostReplaced {
     pub host: HostId,
 }
 
-impl HostReplaced {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("former", self.former);
-        out.word("host", self.host);
-    }
-}
-
 /// An operator made a host stop or resume blocking, at its own console. The host reports it once it
 /// reaches a leader.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostSwitched {
     pub host: HostId,
     /// With `Watch`, the host blocks nothing, whatever the settings say.
@@ -238,45 +154,15 @@ pub struct HostSwitched {
     pub note: Text,
 }
 
-impl HostSwitched {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            mode,
-            by,
-            note,
-        } = self;
-        out.word("host", host);
-        out.word("mode", mode.name());
-        out.actor(by);
-        out.text("note", note);
-    }
-}
-
 /// An administrator excluded a host from protection, or ended that. Unlike [`HostSwitched`] this is
 /// decided by the cluster, from any host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostModeSet {
     pub host: HostId,
     /// With `Watch`, the host records attacks and blocks nothing, whatever the settings say.
     pub mode: EnforcementMode,
     pub by: Actor,
     pub note: Text,
-}
-
-impl HostModeSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            mode,
-            by,
-            note,
-        } = self;
-        out.word("host", host);
-        out.word("mode", mode.name());
-        out.actor(by);
-        out.text("note", note);
-    }
 }
 
 /// A host's spool, which queues observations while there is no leader, was full and has dropped
@@ -292,8 +178,8 @@ pub struct SpoolDropped {
     pub count: u64,
 }
 
-impl SpoolDropped {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for SpoolDropped {
+    fn list_fields(&self, out: &mut Fields) {
         let Self {
             host,
             from,
@@ -308,7 +194,7 @@ impl SpoolDropped {
 
 /// Another host tested whether this host's firewall protects a system: it sent OPTIONS, had its own
 /// port blocked, and sent OPTIONS again.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ProtectionTested {
     /// The host whose firewall was tested.
     pub host: HostId,
@@ -319,23 +205,6 @@ pub struct ProtectionTested {
     pub outcome: TestOutcome,
     /// Details for the administrator; may be empty.
     pub detail: Text,
-}
-
-impl ProtectionTested {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            tester,
-            system,
-            outcome,
-            detail,
-        } = self;
-        out.word("host", host);
-        out.word("tester", tester);
-        out.word("system", system);
-        out.word("outcome", outcome.name());
-        out.text("detail", detail);
-    }
 }
 
 /// The result of a protection test.

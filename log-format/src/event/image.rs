@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, PoolRef};
+use super::{Fields, ListFields, PoolRef};
 use crate::ids::ImageId;
 
 /// The customers that may make servers from an image. The customer `system` always may.
@@ -15,8 +15,8 @@ pub enum ImageOffer {
     All,
 }
 
-impl ImageOffer {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for ImageOffer {
+    fn list_fields(&self, out: &mut Fields) {
         match self {
             Self::Customers(names) => out.strings("offered_to", names),
             Self::All => out.word("offered_to", "all"),
@@ -25,17 +25,22 @@ impl ImageOffer {
 }
 
 /// An image of the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Image {
     /// The image's identity. An image that is added again under the same name gets a new one.
+    #[field(last)]
     pub id: ImageId,
     /// The image's name, unique in the cluster.
+    #[field(name = "image")]
     pub name: String,
     /// The path or the registry's address from which the image was read.
+    #[field(last)]
     pub source: String,
     /// The size of the image's files when they are unpacked.
+    #[field(last)]
     pub bytes: u64,
     /// The customers that may make servers from the image.
+    #[field(last)]
     pub offer: ImageOffer,
 }
 
@@ -47,53 +52,25 @@ impl Image {
 }
 
 /// An image was added, or is offered to other customers than before.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ImageDefined {
     /// The image from now on.
     pub image: Image,
 }
 
-impl ImageDefined {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Image {
-            id,
-            name,
-            source,
-            bytes,
-            offer,
-        } = &self.image;
-        out.string("image", name);
-        out.word("id", id);
-        out.string("source", source);
-        out.word("bytes", bytes);
-        offer.list_fields(out);
-    }
-}
-
 /// A pool holds an unpacked image, and other pools can fetch the image from there.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ImageUnpacked {
+    #[field(name = "id")]
     pub image: ImageId,
     /// The pool, with its host.
     pub place: PoolRef,
 }
 
-impl ImageUnpacked {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("id", self.image);
-        self.place.list_fields(out);
-    }
-}
-
 /// An image was removed. The servers that were made from it are not affected.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ImageRemoved {
     /// The image's name.
+    #[field(name = "image")]
     pub name: String,
-}
-
-impl ImageRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("image", &self.name);
-    }
 }

@@ -5,37 +5,38 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Actor, Fields};
+use super::{Actor, Fields, ListFields};
 
 /// The known sources that one sensor sees; at most [`KnownSourcesSeen::MAX_PAIRS`] pairs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct KnownSourcesSeen {
     /// Each pair replaces the last report of the same source and system.
+    #[field(with = list_pairs)]
     pub pairs: Vec<KnownSource>,
 }
 
 impl KnownSourcesSeen {
     /// Maximum pairs of one event: keeps the payload far below the codec's limit.
     pub const MAX_PAIRS: usize = 512;
+}
 
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        for KnownSource {
-            source,
-            system,
-            accounts,
-            shared_port,
-            is_trunk,
-        } in &self.pairs
-        {
-            let port = shared_port
-                .map(|port| format!("/port:{port}"))
-                .unwrap_or_default();
-            let trunk = if *is_trunk { "/trunk" } else { "" };
-            out.word(
-                "pairs",
-                format_args!("{source}/{system}/{accounts}{port}{trunk}"),
-            );
-        }
+fn list_pairs(pairs: &[KnownSource], out: &mut Fields) {
+    for KnownSource {
+        source,
+        system,
+        accounts,
+        shared_port,
+        is_trunk,
+    } in pairs
+    {
+        let port = shared_port
+            .map(|port| format!("/port:{port}"))
+            .unwrap_or_default();
+        let trunk = if *is_trunk { "/trunk" } else { "" };
+        out.word(
+            "pairs",
+            format_args!("{source}/{system}/{accounts}{port}{trunk}"),
+        );
     }
 }
 
@@ -136,8 +137,10 @@ impl PhonesSpared {
                 IpAddr::V4(address) => (address, phone.port).into(),
             })
     }
+}
 
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for PhonesSpared {
+    fn list_fields(&self, out: &mut Fields) {
         out.word("source", self.source);
         out.word("system", self.system);
         out.list("phones", self.addresses());
@@ -148,19 +151,11 @@ impl PhonesSpared {
 const INTERFACE_BITS: u128 = u64::MAX as u128;
 
 /// An administrator made an address an unknown source at all telephone systems.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct KnownSourceRemoved {
     /// The address, canonical (no IPv4-mapped IPv6).
     pub source: IpAddr,
     pub by: Actor,
-}
-
-impl KnownSourceRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { source, by } = self;
-        out.word("source", source);
-        out.actor(by);
-    }
 }
 
 #[cfg(test)]

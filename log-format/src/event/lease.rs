@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
+use super::{Fields, ListFields};
 use crate::ids::{HostId, ServerId};
 
 /// Why a host renews no leases.
@@ -30,50 +30,44 @@ pub struct LeasePolicy {
 }
 
 /// A host has set its lease policy.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct LeasePolicySet {
     pub host: HostId,
     #[serde(rename = "terms")]
+    #[field(with = list_policy)]
     pub policy: LeasePolicy,
 }
 
-impl LeasePolicySet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let LeasePolicy {
-            seconds,
-            unplugs,
-            absence,
-        } = self.policy;
-        out.word("host", self.host);
-        out.word("lease_seconds", seconds);
-        out.word("unplugs", unplugs);
-        match absence {
-            None => out.word("state", "running"),
-            Some(LeaseAbsence::ShutDown) => out.word("state", "shut_down"),
-            Some(LeaseAbsence::Stopped(seconds)) => {
-                out.word("state", "stopped");
-                out.word("long_lease_seconds", seconds);
-            }
+fn list_policy(policy: &LeasePolicy, out: &mut Fields) {
+    let LeasePolicy {
+        seconds,
+        unplugs,
+        absence,
+    } = policy;
+    out.word("lease_seconds", seconds);
+    out.word("unplugs", unplugs);
+    match absence {
+        None => out.word("state", "running"),
+        Some(LeaseAbsence::ShutDown) => out.word("state", "shut_down"),
+        Some(LeaseAbsence::Stopped(seconds)) => {
+            out.word("state", "stopped");
+            out.word("long_lease_seconds", seconds);
         }
     }
 }
 
 /// Replicated servers may run without a lease, or have one again. A takeover of a server without a
 /// lease needs its host, or must be forced.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct LeasesWaived {
     /// The servers, at most [`Self::MAX`].
     pub servers: Vec<ServerId>,
     /// Whether the servers may run without a lease.
+    #[field(name = "waived")]
     pub is_waived: bool,
 }
 
 impl LeasesWaived {
     /// The most servers in one event.
     pub const MAX: usize = 1_000;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.list("servers", self.servers.iter());
-        out.word("waived", self.is_waived);
-    }
 }

@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Mac, PoolRef, ServerOption};
+use super::{Fields, ListFields, Mac, PoolRef, ServerOption};
 use crate::ids::HostId;
 
 /// The default limit on a container's processes and threads. Asterisk needs two threads for a call.
@@ -62,23 +62,22 @@ named! {
 }
 
 /// Quotas of a customer changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct QuotasSet {
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
     /// The quotas that changed, each with its new amount; `None`: the default.
+    #[field(with = list_quotas)]
     pub quotas: Vec<(Resource, Option<u64>)>,
 }
 
-impl QuotasSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.customer);
-        let pair = |(resource, amount): &(Resource, Option<u64>)| match amount {
-            Some(amount) => format!("{}/{amount}", resource.name()),
-            None => format!("{}/default", resource.name()),
-        };
-        out.list("quotas", self.quotas.iter().map(pair));
-    }
+fn list_quotas(quotas: &[(Resource, Option<u64>)], out: &mut Fields) {
+    let pair = |(resource, amount): &(Resource, Option<u64>)| match amount {
+        Some(amount) => format!("{}/{amount}", resource.name()),
+        None => format!("{}/default", resource.name()),
+    };
+    out.list("quotas", quotas.iter().map(pair));
 }
 
 /// The size and the free space of a pool.
@@ -111,38 +110,37 @@ impl Capacity {
 }
 
 /// A host's capacity differs markedly from its last report.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CapacityMeasured {
     pub host: HostId,
     /// The host's capacity now.
+    #[field(with = list_capacity)]
     pub capacity: Capacity,
 }
 
-impl CapacityMeasured {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Capacity {
-            memory_bytes,
-            processors,
-            pools,
-            taken_macs,
-        } = &self.capacity;
-        out.word("host", self.host);
-        out.word("memory_bytes", memory_bytes);
-        out.word("processors", processors);
-        out.strings(
-            "pools",
-            &Vec::from_iter(pools.iter().map(|pool| pool.pool.clone())),
-        );
-        out.list("free_bytes", pools.iter().map(|pool| pool.free_bytes));
-        out.list("macs", taken_macs.iter());
-    }
+fn list_capacity(capacity: &Capacity, out: &mut Fields) {
+    let Capacity {
+        memory_bytes,
+        processors,
+        pools,
+        taken_macs,
+    } = capacity;
+    out.word("memory_bytes", memory_bytes);
+    out.word("processors", processors);
+    out.strings(
+        "pools",
+        &Vec::from_iter(pools.iter().map(|pool| pool.pool.clone())),
+    );
+    out.list("free_bytes", pools.iter().map(|pool| pool.free_bytes));
+    out.list("macs", taken_macs.iter());
 }
 
 /// A pool has become nearly full, or has enough space again.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PoolJudged {
     pub place: PoolRef,
     /// Whether the pool is nearly full.
+    #[field(name = "nearly_full")]
     pub is_nearly_full: bool,
     /// The pool's size, in bytes.
     pub total_bytes: u64,
@@ -150,24 +148,9 @@ pub struct PoolJudged {
     pub free_bytes: u64,
 }
 
-impl PoolJudged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.place.list_fields(out);
-        out.word("nearly_full", self.is_nearly_full);
-        out.word("total_bytes", self.total_bytes);
-        out.word("free_bytes", self.free_bytes);
-    }
-}
-
 /// The limit on overbooking a host's memory has changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct OverbookingSet {
     /// The memory of all servers of a host, in percent of the host's own.
     pub memory_percent: u32,
-}
-
-impl OverbookingSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("memory_percent", self.memory_percent);
-    }
 }

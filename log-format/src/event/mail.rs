@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Person, Sealed};
+use super::{Fields, ListFields, Person, Sealed};
 
 named! {
     /// How the connection to a mail server is encrypted.
@@ -101,8 +101,10 @@ impl MailServerSet {
         let key = |server: &Option<MailServer>| Some(server.as_ref()?.password.as_ref()?.key);
         key(&self.after) != key(&self.before)
     }
+}
 
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for MailServerSet {
+    fn list_fields(&self, out: &mut Fields) {
         let Self { after, before } = self;
         // List the fields of schema 2 only where needed, so that exports of older records do not
         // change.
@@ -179,7 +181,9 @@ impl Notifications {
             self.daily_minute % 60
         )
     }
+}
 
+impl ListFields for Notifications {
     fn list_fields(&self, out: &mut Fields) {
         let Self {
             is_enabled,
@@ -203,25 +207,22 @@ impl Notifications {
 }
 
 /// An administrator changed the notifications.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NotificationsSet {
     /// The new settings.
     pub after: Notifications,
     /// The previous settings.
+    #[field(with = list_before)]
     pub before: Notifications,
 }
 
-impl NotificationsSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { after, before } = self;
-        after.list_fields(out);
-        out.word("state", "before");
-        before.list_fields(out);
-    }
+fn list_before(before: &Notifications, out: &mut Fields) {
+    out.word("state", "before");
+    before.list_fields(out);
 }
 
 /// Which of the cluster's enabled notifications one user wants to receive.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct MailChoice {
     /// Whether the user wants a mail for each attack.
     pub each_attack: bool,
@@ -230,96 +231,50 @@ pub struct MailChoice {
 }
 
 /// A user chose which notifications to receive.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MailChosen {
     pub user: Person,
     /// The notifications that the user wants.
     pub choice: MailChoice,
 }
 
-impl MailChosen {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            user,
-            choice:
-                MailChoice {
-                    each_attack,
-                    daily_summary,
-                },
-        } = self;
-        user.list_fields(out);
-        out.word("each_attack", each_attack);
-        out.word("daily_summary", daily_summary);
-    }
-}
-
 /// A user chose whether to get mails about alerts.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AlertMailsChosen {
     pub user: Person,
+    #[field(name = "alerts")]
     pub is_wanted: bool,
-}
-
-impl AlertMailsChosen {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.user.list_fields(out);
-        out.word("alerts", self.is_wanted);
-    }
 }
 
 /// The mail server has accepted a test mail: its first mail since it was set, or since a mail has
 /// failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MailTested {
     /// The mail server's host name or IP address.
     pub server: String,
 }
 
-impl MailTested {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("server", &self.server);
-    }
-}
-
 /// A mail server that had accepted mails has not accepted a test mail.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MailTestRefused {
     /// The mail server's host name or IP address.
     pub server: String,
 }
 
-impl MailTestRefused {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("server", &self.server);
-    }
-}
-
 /// A test of the webhook has had a different result than the last one in the log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct WebhookTested {
     /// Whether the webhook has accepted the message.
+    #[field(name = "accepted")]
     pub is_accepted: bool,
 }
 
-impl WebhookTested {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("accepted", self.is_accepted);
-    }
-}
-
 /// An administrator asked for log-in details to be mailed to a user.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct LoginMailOrdered {
     pub user: Person,
     /// The encrypted secret of the set-password link. The key that decrypts it is deleted once the
     /// mail is sent.
+    #[field(name = "with_link", is_some)]
     pub link: Option<Sealed>,
-}
-
-impl LoginMailOrdered {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, link } = self;
-        user.list_fields(out);
-        out.word("with_link", link.is_some());
-    }
 }

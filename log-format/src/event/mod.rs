@@ -140,7 +140,7 @@ pub use usage::*;
 pub use user::*;
 pub use versions::*;
 
-use fields::Fields;
+use fields::{Fields, ListFields};
 
 /// How long an event is kept, and whether it can be erased on its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

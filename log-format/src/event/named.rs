@@ -25,6 +25,8 @@ macro_rules! named {
                 match name { $( $name => Some(Self::$variant), )+ _ => None }
             }
         }
+
+        $crate::event::fields::shown_by_name!($type);
     };
 }
 

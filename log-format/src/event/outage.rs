@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Subject};
+use super::{Fields, ListFields, Subject};
 use crate::ids::{HostId, TaskId};
 use crate::time::Timestamp;
 
@@ -90,8 +90,8 @@ pub struct OutageEnded {
     pub calls_cut: Option<u32>,
 }
 
-impl OutageEnded {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for OutageEnded {
+    fn list_fields(&self, out: &mut Fields) {
         let ServerOutage {
             subject,
             host,

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{ApiTokenId, Fields, Text};
+use super::{ApiTokenId, Fields, ListFields, Text};
 use crate::ids::{HostId, LogIndex, MessageNumber, SecretId};
 use crate::time::Timestamp;
 
@@ -195,68 +195,46 @@ pub enum Addressees {
 }
 
 /// Messages were added to the outbox: one for each topic and addressee, numbered in this order.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MessagesQueued {
+    #[field(with = list_topics)]
     pub topics: Vec<Topic>,
+    #[field(with = list_to)]
     pub to: Addressees,
 }
 
-impl MessagesQueued {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { topics, to } = self;
-        out.list("topics", topics.iter().map(Topic::name));
-        match to {
-            Addressees::Mail(addresses) => out.strings("to", addresses),
-            Addressees::Webhook => out.word("to", "webhook"),
-        }
+fn list_topics(topics: &[Topic], out: &mut Fields) {
+    out.list("topics", topics.iter().map(Topic::name));
+}
+
+fn list_to(to: &Addressees, out: &mut Fields) {
+    match to {
+        Addressees::Mail(addresses) => out.strings("to", addresses),
+        Addressees::Webhook => out.word("to", "webhook"),
     }
 }
 
 /// One attempt to deliver a message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Attempt {
     pub message: MessageNumber,
     /// The number of the attempt, counted from 1 for each message.
+    #[field(name = "attempt")]
     pub number: u32,
     /// The host that makes the attempt.
     pub host: HostId,
 }
 
-impl Attempt {
-    fn list_fields(self, out: &mut Fields) {
-        let Self {
-            message,
-            number,
-            host,
-        } = self;
-        out.word("message", message);
-        out.word("attempt", number);
-        out.word("host", host);
-    }
-}
-
 /// A host claimed a message, so that no other host sends it at the same time.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MessageClaimed {
     pub attempt: Attempt,
 }
 
-impl MessageClaimed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.attempt.list_fields(out);
-    }
-}
-
 /// The mail server or the webhook accepted a message.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MessageSent {
     pub attempt: Attempt,
-}
-
-impl MessageSent {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.attempt.list_fields(out);
-    }
 }
 
 named! {
@@ -273,31 +251,19 @@ named! {
 }
 
 /// An attempt failed, or its result is unknown.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MessageFailed {
     pub attempt: Attempt,
     /// Whether the failure affects this message or the whole queue.
     #[serde(rename = "setback")]
+    #[field(name = "setback")]
     pub scope: FailureScope,
     /// Why the attempt failed; often the receiving server's own error message.
     pub reason: Text,
 }
 
-impl MessageFailed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            attempt,
-            scope,
-            reason,
-        } = self;
-        attempt.list_fields(out);
-        out.word("setback", scope.name());
-        out.text("reason", reason);
-    }
-}
-
 /// An attempt failed, and the receiving server has asked for a pause before the next one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MessageDeferred {
     pub attempt: Attempt,
     /// How long the whole queue waits.
@@ -306,28 +272,10 @@ pub struct MessageDeferred {
     pub reason: Text,
 }
 
-impl MessageDeferred {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            attempt,
-            seconds,
-            reason,
-        } = self;
-        attempt.list_fields(out);
-        out.word("seconds", seconds);
-        out.text("reason", reason);
-    }
-}
-
 /// An administrator asked for all waiting and failed messages to be retried now.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct MessagesRetried {
     /// The number of messages that are retried.
+    #[field(name = "messages")]
     pub count: u64,
-}
-
-impl MessagesRetried {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("messages", self.count);
-    }
 }

@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, PoolRef, Problem, SnapshotPurpose, Subject};
+use super::{Fields, ListFields, PoolRef, Problem, SnapshotPurpose, Subject};
 use crate::ids::{HostId, RecoveryPointId};
 use crate::time::Timestamp;
 
 /// A snapshot that the log lists is missing from its pool. It is dropped from the list; no host
 /// deletes anything.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RecoveryPointLost {
     /// The server from which the snapshot was taken.
     pub subject: Subject,
@@ -17,45 +17,22 @@ pub struct RecoveryPointLost {
     pub place: PoolRef,
     /// Why the snapshot was kept.
     #[serde(rename = "keeper")]
+    #[field(name = "kept_as")]
     pub purpose: SnapshotPurpose,
     /// When the snapshot was taken.
     pub taken_at: Timestamp,
 }
 
-impl RecoveryPointLost {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            subject,
-            point,
-            place,
-            purpose,
-            taken_at,
-        } = self;
-        subject.list_fields(out);
-        out.word("point", point);
-        place.list_fields(out);
-        out.word("kept_as", purpose.name());
-        out.word("taken_at", taken_at);
-    }
-}
-
 /// A host has measured the size of a snapshot.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RecoveryPointMeasured {
     pub point: RecoveryPointId,
     /// The snapshot's size in bytes, including data that it shares with other snapshots.
     pub bytes: u64,
 }
 
-impl RecoveryPointMeasured {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("point", self.point);
-        out.word("bytes", self.bytes);
-    }
-}
-
 /// A snapshot has passed or failed its restore test, a boot without a network.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RecoveryPointTested {
     /// The server from which the snapshot was taken.
     pub subject: Subject,
@@ -64,43 +41,24 @@ pub struct RecoveryPointTested {
     pub host: HostId,
     /// Why the snapshot is kept.
     #[serde(rename = "keeper")]
+    #[field(name = "kept_as")]
     pub purpose: SnapshotPurpose,
     /// Why the test failed; `None`: it passed.
+    #[field(with = list_problem)]
     pub problem: Option<Problem>,
 }
 
-impl RecoveryPointTested {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            subject,
-            point,
-            host,
-            purpose,
-            problem,
-        } = self;
-        subject.list_fields(out);
-        out.word("point", point);
-        out.word("host", host);
-        out.word("kept_as", purpose.name());
-        out.word("passed", problem.is_none());
-        if let Some(problem) = problem {
-            problem.list_fields(out);
-        }
+fn list_problem(problem: &Option<Problem>, out: &mut Fields) {
+    out.word("passed", problem.is_none());
+    if let Some(problem) = problem {
+        problem.list_fields(out);
     }
 }
 
 /// A user removed a labelled snapshot of a server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SnapshotRemoved {
     pub subject: Subject,
     pub point: RecoveryPointId,
     pub label: String,
-}
-
-impl SnapshotRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("point", self.point);
-        out.string("label", &self.label);
-    }
 }

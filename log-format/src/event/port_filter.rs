@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::named::named;
-use super::{Fields, Mac, ReachRule, Subject};
+use super::{Fields, ListFields, Mac, ReachRule, Subject};
 
 named! {
     /// What happens to a packet that a server sends with an address that is not its own.
@@ -175,25 +175,25 @@ impl Filtered {
 }
 
 /// A server's filter has caught other kinds of packets than before.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PacketsFiltered {
     pub subject: Subject,
     /// The kinds of packets of the last hour, sorted; empty: there were none.
+    #[field(with = list_packets)]
     pub packets: Vec<Filtered>,
 }
 
 impl PacketsFiltered {
     /// The most kinds of packets that are reported for one server.
     pub const MAX: usize = 16;
+}
 
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        let describe = |packet: &Filtered| match packet.address_or_port() {
-            Some(value) => format!("{}/{value}", packet.name()),
-            None => packet.name().to_owned(),
-        };
-        out.list("packets", self.packets.iter().map(describe));
-    }
+fn list_packets(packets: &[Filtered], out: &mut Fields) {
+    let describe = |packet: &Filtered| match packet.address_or_port() {
+        Some(value) => format!("{}/{value}", packet.name()),
+        None => packet.name().to_owned(),
+    };
+    out.list("packets", packets.iter().map(describe));
 }
 
 /// The addresses from `first` to `last`, both included.
@@ -210,11 +210,13 @@ impl Display for AddressSpan {
 }
 
 /// How a network is kept apart from others.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct NetworkPolicy {
     /// The VLAN of the network's ports on their bridge. It never changes.
+    #[field(list)]
     pub vlan: Option<u16>,
     /// The addresses that the cluster assigns to servers; `None`: all of the network.
+    #[field(list)]
     pub give: Option<AddressSpan>,
     /// The other customers whose servers may reach the network, sorted.
     pub open_to: Vec<String>,
@@ -223,25 +225,9 @@ pub struct NetworkPolicy {
 }
 
 /// A network got a VLAN, a range for new addresses, or other neighbours.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkPolicySet {
     /// The network's name.
     pub name: String,
     pub policy: NetworkPolicy,
-}
-
-impl NetworkPolicySet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let NetworkPolicy {
-            vlan,
-            give,
-            open_to,
-            reaches_console,
-        } = &self.policy;
-        out.string("name", &self.name);
-        out.list("vlan", vlan.iter());
-        out.list("give", give.iter());
-        out.strings("open_to", open_to);
-        out.word("reaches_console", reaches_console);
-    }
 }

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::Fields;
+use super::ListFields;
 use crate::ids::HostId;
 
 /// The destination of a [`ReachRule`].
@@ -160,7 +160,7 @@ impl FromStr for ReachRule {
 }
 
 /// The rules have changed for what a network's servers may reach on hosts and in private networks.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkReachSet {
     /// The network's name.
     pub name: String,
@@ -168,32 +168,20 @@ pub struct NetworkReachSet {
     pub reaches: Vec<ReachRule>,
 }
 
-impl NetworkReachSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("name", &self.name);
-        out.list("reaches", self.reaches.iter());
-    }
-}
-
 /// A host has found other public addresses on its machine, or has closed itself to guests.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PublicAddressesFound {
     pub host: HostId,
     /// The addresses, sorted.
     pub addresses: Vec<IpAddr>,
     /// Whether the host is closed to guests. After an upgrade it first opens the services in use.
+    #[field(name = "guarded")]
     pub is_guarded: bool,
 }
 
 impl PublicAddressesFound {
     /// The most addresses of one host.
     pub const MAX: usize = 256;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("host", self.host);
-        out.list("addresses", self.addresses.iter());
-        out.word("guarded", self.is_guarded);
-    }
 }
 
 #[cfg(test)]

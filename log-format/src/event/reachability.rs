@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Forward, ServerOption, ServerSpec, Subject};
+use super::{Fields, Forward, ListFields, ServerOption, ServerSpec, Subject};
 use crate::ids::HostId;
 
 /// The address at which a server is reached through forwards.
@@ -110,24 +110,21 @@ impl ServerSpec {
 
 /// A restore, an import, a takeover or a new owner has left a server without forwards or names
 /// that it had before.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ReachabilityLost {
     pub subject: Subject,
     /// The forwards and names that the server lacks.
+    #[field(with = list_lost)]
     pub lost: Reachability,
 }
 
-impl ReachabilityLost {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.string(
-            "forwards",
-            &self
-                .lost
-                .outside()
-                .map(OutsideAddress::to_string)
-                .unwrap_or_default(),
-        );
-        out.strings("names", &self.lost.names);
-    }
+fn list_lost(lost: &Reachability, out: &mut Fields) {
+    out.string(
+        "forwards",
+        &lost
+            .outside()
+            .map(OutsideAddress::to_string)
+            .unwrap_or_default(),
+    );
+    out.strings("names", &lost.names);
 }

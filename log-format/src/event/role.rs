@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
 use super::named::named;
+use super::{Fields, ListFields};
 
 named! {
     /// One thing that a role allows. The log stores its name, so new variants can go anywhere.
@@ -67,12 +67,14 @@ named! {
 }
 
 /// A named set of privileges.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Role {
     /// Unique in the cluster.
+    #[field(name = "role")]
     pub name: String,
     /// The customer that owns the role. A role of `system` can be assigned for every customer.
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
     /// Names of [`Privilege`]s, sorted.
     pub privileges: Vec<String>,
@@ -80,78 +82,41 @@ pub struct Role {
     pub needs_second_factor: bool,
 }
 
-impl Role {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            name,
-            customer,
-            privileges,
-            needs_second_factor,
-        } = self;
-        out.string("role", name);
-        out.string("partition", customer);
-        out.strings("privileges", privileges);
-        out.word("needs_second_factor", needs_second_factor);
-    }
-}
-
 /// A custom role was added or changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RoleDefined {
     /// The role from now on.
     pub role: Role,
     /// The previous role; `None` if the role is new.
+    #[field(with = list_before)]
     pub before: Option<Role>,
 }
 
-impl RoleDefined {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { role, before } = self;
-        role.list_fields(out);
-        if let Some(before) = before {
-            out.word("state", "before");
-            before.list_fields(out);
-        }
+fn list_before(before: &Option<Role>, out: &mut Fields) {
+    if let Some(before) = before {
+        out.word("state", "before");
+        before.list_fields(out);
     }
 }
 
 /// A custom role was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RoleRemoved {
     pub role: Role,
 }
 
-impl RoleRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { role } = self;
-        role.list_fields(out);
-    }
-}
-
 /// A customer was added.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CustomerCreated {
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
-}
-
-impl CustomerCreated {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { customer } = self;
-        out.string("partition", customer);
-    }
 }
 
 /// A customer without objects was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CustomerRemoved {
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
-}
-
-impl CustomerRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { customer } = self;
-        out.string("partition", customer);
-    }
 }

@@ -6,20 +6,24 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Mac, PortRange, Subject};
+use super::{Fields, ListFields, Mac, PortRange, Subject};
 use crate::ids::HostId;
 
 /// How the addresses of a network reach the hosts of their servers.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct NetworkRouting {
     /// Whether the hosts' bridges are one network: by a tunnel if they are the cluster's own, and
     /// otherwise by the administrator's switch.
+    #[field(name = "span")]
     pub spans: bool,
     /// The number of the bridge's tunnel, from 1.
+    #[field(skip)]
     pub tunnel: u16,
     /// Whether each address is routed by the host of its server.
+    #[field(name = "routed")]
     pub is_routed: bool,
     /// The name of the hook (an external program) that moves an address to another host.
+    #[field(or_default)]
     pub on_move: Option<String>,
 }
 
@@ -33,23 +37,11 @@ impl NetworkRouting {
 }
 
 /// The routing of a network's addresses has changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkRoutingSet {
     /// The network's name.
     pub name: String,
     pub routing: NetworkRouting,
-}
-
-impl NetworkRoutingSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("name", &self.name);
-        out.word("span", self.routing.spans);
-        out.word("routed", self.routing.is_routed);
-        out.string(
-            "on_move",
-            self.routing.on_move.as_deref().unwrap_or_default(),
-        );
-    }
 }
 
 named! {
@@ -89,63 +81,45 @@ impl fmt::Display for Forward {
 }
 
 /// A server has got a forward, or has lost one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ForwardSet {
     pub subject: Subject,
     /// The outside address, which all forwards of the server share.
+    #[field(name = "address")]
     pub at: IpAddr,
     /// The host that owns the outside address; `None` if it belongs to a routed network.
+    #[field(skip)]
     pub host: Option<HostId>,
+    #[field(with = list_forward)]
     pub forward: Forward,
     /// Whether the server has the forward now.
+    #[field(name = "added")]
     pub is_added: bool,
 }
 
-impl ForwardSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("address", self.at);
-        out.word("protocol", self.forward.protocol.name());
-        out.word("ports", self.forward.ports);
-        out.word("to_ports", self.forward.to_ports());
-        out.word("added", self.is_added);
-    }
+fn list_forward(forward: &Forward, out: &mut Fields) {
+    out.word("protocol", forward.protocol.name());
+    out.word("ports", forward.ports);
+    out.word("to_ports", forward.to_ports());
 }
 
 /// A hook has brought an address to a host, or has failed there for the first time.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct AddressRouted {
     pub address: IpAddr,
     pub host: HostId,
     /// Why the hook has failed.
+    #[field(or_default)]
     pub problem: Option<String>,
 }
 
-impl AddressRouted {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("address", self.address);
-        out.word("host", self.host);
-        out.string("problem", self.problem.as_deref().unwrap_or_default());
-    }
-}
-
 /// A host has found how many requests an hour the provider behind a hook accepts.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HookLimitFound {
     pub host: HostId,
     /// The hook's name.
     pub hook: String,
     /// The limit in the hook's file; `None` if the file no longer names one.
+    #[field(or_default)]
     pub requests_an_hour: Option<u32>,
-}
-
-impl HookLimitFound {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("host", self.host);
-        out.string("hook", &self.hook);
-        out.word(
-            "requests_an_hour",
-            self.requests_an_hour.unwrap_or_default(),
-        );
-    }
 }

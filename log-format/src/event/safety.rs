@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{FailoverMode, Fields};
+use super::{FailoverMode, Fields, ListFields};
 use crate::ids::ServerId;
 
 const MINUTES_PER_DAY: u16 = 24 * 60;
@@ -188,40 +188,34 @@ impl Defaults {
 }
 
 /// The cluster's defaults have changed, and with them the jobs that follow them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct DefaultsSet {
+    #[field(with = list_defaults)]
     pub defaults: Defaults,
 }
 
-impl DefaultsSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("copy_every", self.defaults.copy_every());
-        out.word("failover", self.defaults.failover.name());
-        out.string("backup", &self.defaults.backup.to_string());
-        out.word("prove_every", self.defaults.restore_test_every());
-    }
+fn list_defaults(defaults: &Defaults, out: &mut Fields) {
+    out.word("copy_every", defaults.copy_every());
+    out.word("failover", defaults.failover.name());
+    out.string("backup", &defaults.backup.to_string());
+    out.word("prove_every", defaults.restore_test_every());
 }
 
 /// A job follows the cluster's defaults, or no longer does.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct DefaultsFollowed {
     /// The job's name.
     pub schedule: String,
+    #[field(name = "follows")]
     pub is_following: bool,
-}
-
-impl DefaultsFollowed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("schedule", &self.schedule);
-        out.word("follows", self.is_following);
-    }
 }
 
 /// The choices that were made before the state recorded them, as the leader has found them in the
 /// log. An upgrade leaves these settings as they are.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct ChoicesFound {
     /// Whether the scope of blocks was set.
+    #[field(name = "block_scope")]
     pub has_block_scope: bool,
     /// The servers for which a user has set `restart_when_silent`, at most [`Self::MAX_SERVERS`].
     pub servers: Vec<ServerId>,
@@ -230,9 +224,4 @@ pub struct ChoicesFound {
 impl ChoicesFound {
     /// The most servers in one event.
     pub const MAX_SERVERS: usize = 1_000;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("block_scope", self.has_block_scope);
-        out.list("servers", self.servers.iter());
-    }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, PoolRef, Rate, ServerSpec};
+use super::{Fields, ListFields, PoolRef, Rate, ServerSpec};
 use crate::ids::{HostId, RecoveryPointId, RunId, ServerId};
 use crate::time::Timestamp;
 
@@ -62,28 +62,27 @@ pub struct RecoveryPoint {
 }
 
 /// A snapshot is complete in a pool, and is kept there.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RecoveryPointKept {
+    #[field(with = list_point)]
     pub point: RecoveryPoint,
 }
 
-impl RecoveryPointKept {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let RecoveryPoint {
-            server,
-            id,
-            place,
-            purpose,
-            taken_at,
-            profile,
-        } = &self.point;
-        out.string("vps", &profile.name);
-        out.word("id", server);
-        out.word("point", id);
-        place.list_fields(out);
-        out.word("kept_as", purpose.name());
-        out.word("taken_at", taken_at);
-    }
+fn list_point(point: &RecoveryPoint, out: &mut Fields) {
+    let RecoveryPoint {
+        server,
+        id,
+        place,
+        purpose,
+        taken_at,
+        profile,
+    } = point;
+    out.string("vps", &profile.name);
+    out.word("id", server);
+    out.word("point", id);
+    place.list_fields(out);
+    out.word("kept_as", purpose.name());
+    out.word("taken_at", taken_at);
 }
 
 /// Which backups of a server are kept. The counts apply in order, each to backups that the earlier
@@ -149,42 +148,35 @@ pub struct Dataset {
 }
 
 /// A dataset was added or changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct DatasetDefined {
+    #[field(with = list_dataset)]
     pub dataset: Dataset,
 }
 
-impl DatasetDefined {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Dataset {
-            name,
-            place,
-            retention,
-            tests_each_backup,
-        } = &self.dataset;
-        out.string("name", name);
-        place.list_fields(out);
-        if retention.keeps_recent() {
-            out.word("keep_recent", true);
-        }
-        out.word("keep_last", retention.newest_kept());
-        out.word("keep_daily", retention.daily);
-        out.word("keep_weekly", retention.weekly);
-        out.word("keep_monthly", retention.monthly);
-        out.word("checked", tests_each_backup);
+fn list_dataset(dataset: &Dataset, out: &mut Fields) {
+    let Dataset {
+        name,
+        place,
+        retention,
+        tests_each_backup,
+    } = dataset;
+    out.string("name", name);
+    place.list_fields(out);
+    if retention.keeps_recent() {
+        out.word("keep_recent", true);
     }
+    out.word("keep_last", retention.newest_kept());
+    out.word("keep_daily", retention.daily);
+    out.word("keep_weekly", retention.weekly);
+    out.word("keep_monthly", retention.monthly);
+    out.word("checked", tests_each_backup);
 }
 
 /// A dataset was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct DatasetRemoved {
     pub name: String,
-}
-
-impl DatasetRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("name", &self.name);
-    }
 }
 
 /// Where a schedule copies to.
@@ -243,85 +235,65 @@ pub struct Schedule {
 }
 
 /// A schedule was added or changed. The settings apply from its next run.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ScheduleDefined {
+    #[field(with = list_schedule)]
     pub schedule: Schedule,
 }
 
-impl ScheduleDefined {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let schedule = &self.schedule;
-        out.string("schedule", &schedule.name);
-        match &schedule.destination {
-            Destination::Host(host, keep) => {
-                out.word("to", host);
-                out.word("keep", keep);
-            }
-            Destination::AnyHost(keep) => {
-                out.word("to", "auto");
-                out.word("keep", keep);
-            }
-            Destination::Dataset(dataset) => out.string("dataset", dataset),
-            Destination::Site(site, keep) => {
-                out.string("site", site);
-                out.word("keep", keep);
-            }
+fn list_schedule(schedule: &Schedule, out: &mut Fields) {
+    out.string("schedule", &schedule.name);
+    match &schedule.destination {
+        Destination::Host(host, keep) => {
+            out.word("to", host);
+            out.word("keep", keep);
         }
-        match &schedule.selection {
-            Selection::All => out.word("servers", "all"),
-            Selection::Customer(customer) => out.string("partition", customer),
-            Selection::Listed(servers) => out.list("servers", servers.iter()),
+        Destination::AnyHost(keep) => {
+            out.word("to", "auto");
+            out.word("keep", keep);
         }
-        out.word("enabled", schedule.is_enabled);
-        out.word("cycle_minutes", schedule.cycle_minutes);
-        out.word(
-            "at",
-            format_args!(
-                "{:02}:{:02}",
-                schedule.start_minute / 60,
-                schedule.start_minute % 60
-            ),
-        );
-        out.string("time_zone", &schedule.time_zone);
-        out.list("limit_mbps", schedule.limit_mbps.iter());
+        Destination::Dataset(dataset) => out.string("dataset", dataset),
+        Destination::Site(site, keep) => {
+            out.string("site", site);
+            out.word("keep", keep);
+        }
     }
+    match &schedule.selection {
+        Selection::All => out.word("servers", "all"),
+        Selection::Customer(customer) => out.string("partition", customer),
+        Selection::Listed(servers) => out.list("servers", servers.iter()),
+    }
+    out.word("enabled", schedule.is_enabled);
+    out.word("cycle_minutes", schedule.cycle_minutes);
+    out.word(
+        "at",
+        format_args!(
+            "{:02}:{:02}",
+            schedule.start_minute / 60,
+            schedule.start_minute % 60
+        ),
+    );
+    out.string("time_zone", &schedule.time_zone);
+    out.list("limit_mbps", schedule.limit_mbps.iter());
 }
 
 /// A schedule's run times (slots) restart from a time on the leader's clock. That clock is used
 /// because the log's timestamps may be ahead of real time.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SlotsReset {
     /// The schedule's name.
     pub schedule: String,
     /// Only run times after this time can start a run.
     pub after: Timestamp,
     /// The time of the first run, if earlier run times are to be skipped.
+    #[field(list)]
     pub first: Option<Timestamp>,
 }
 
-impl SlotsReset {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            schedule,
-            after,
-            first,
-        } = self;
-        out.string("schedule", schedule);
-        out.word("after", after);
-        out.list("first", first.iter());
-    }
-}
-
 /// A schedule was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ScheduleRemoved {
     pub schedule: String,
-}
-
-impl ScheduleRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("schedule", &self.schedule);
-    }
 }
 
 /// Why a scheduled run was skipped.
@@ -346,64 +318,38 @@ impl SkipReason {
 
 /// A run of a schedule was started or skipped, at its scheduled time or on an administrator's
 /// request.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct RunClaimed {
     pub run: RunId,
     /// The schedule's name.
     pub schedule: String,
     /// The scheduled time of the run; `None`: an administrator requested the run.
+    #[field(list)]
     pub slot: Option<Timestamp>,
     /// How many earlier run times were missed because the cluster had no leader.
     pub missed: u32,
     /// Why the run is skipped; `None`: it runs.
+    #[field(with = list_skip)]
     pub skip: Option<SkipReason>,
     /// The servers that the run copies, in order.
+    #[field(count)]
     pub servers: Vec<ServerId>,
 }
 
-impl RunClaimed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            run,
-            schedule,
-            slot,
-            missed,
-            skip,
-            servers,
-        } = self;
-        out.word("run", run);
-        out.string("schedule", schedule);
-        out.list("slot", slot.iter());
-        out.word("missed", missed);
-        out.list("skipped", skip.map(SkipReason::name).iter());
-        out.word("servers", servers.len());
-    }
+fn list_skip(skip: &Option<SkipReason>, out: &mut Fields) {
+    out.list("skipped", skip.map(SkipReason::name).iter());
 }
 
 /// The network link to a schedule's target has become too slow, or is fast enough again.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct LinkJudged {
     /// The schedule's name.
     pub schedule: String,
     /// The name of the target host or dataset.
     pub target: String,
     /// Whether the link is too slow.
+    #[field(name = "slow")]
     pub is_slow: bool,
     /// The measurements of the transfer by which the link was judged.
     pub rate: Rate,
-}
-
-impl LinkJudged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            schedule,
-            target,
-            is_slow,
-            rate,
-        } = self;
-        out.string("schedule", schedule);
-        out.string("target", target);
-        out.word("slow", is_slow);
-        rate.list_fields(out);
-    }
 }

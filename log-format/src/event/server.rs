@@ -5,73 +5,59 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, HostCapabilities, Mac, Problem, ServerSpec, Stop};
+use super::{Fields, HostCapabilities, ListFields, Mac, Problem, ServerSpec, Stop};
 use crate::ids::{HostId, ServerId};
 
 /// A pool of a host.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ListFields)]
 pub struct PoolRef {
     pub host: HostId,
     /// The pool's name on that host.
     pub pool: String,
 }
 
-impl PoolRef {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("host", self.host);
-        out.string("pool", &self.pool);
-    }
-}
-
 /// The capabilities of a host's engine service have changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct HostCapabilitiesReported {
     pub host: HostId,
     /// The service's capabilities; `None`: the service does not answer.
     #[serde(rename = "survey")]
+    #[field(with = list_capabilities)]
     pub capabilities: Option<HostCapabilities>,
     /// The seconds for which the host keeps replicated servers running after it loses contact with
     /// the cluster's majority; 0: no limit.
     pub lease_seconds: u32,
 }
 
-impl HostCapabilitiesReported {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            host,
-            capabilities,
-            lease_seconds,
-        } = self;
-        out.word("host", host);
-        out.word("answers", capabilities.is_some());
-        if let Some(capabilities) = capabilities {
-            let engines = capabilities
-                .engines
+fn list_capabilities(capabilities: &Option<HostCapabilities>, out: &mut Fields) {
+    out.word("answers", capabilities.is_some());
+    if let Some(capabilities) = capabilities {
+        let engines = capabilities
+            .engines
+            .iter()
+            .filter(|(_, missing)| missing.is_none());
+        out.list("engines", engines.map(|(engine, _)| engine.name()));
+        out.strings(
+            "pools",
+            &capabilities
+                .pools
                 .iter()
-                .filter(|(_, missing)| missing.is_none());
-            out.list("engines", engines.map(|(engine, _)| engine.name()));
-            out.strings(
-                "pools",
-                &capabilities
-                    .pools
-                    .iter()
-                    .map(|pool| pool.name.clone())
-                    .collect::<Vec<_>>(),
-            );
-            out.string("virtualization", &capabilities.virtualization.to_string());
-        }
-        out.word("lease_seconds", lease_seconds);
+                .map(|pool| pool.name.clone())
+                .collect::<Vec<_>>(),
+        );
+        out.string("virtualization", &capabilities.virtualization.to_string());
     }
 }
 
 /// A range of addresses on a bridge that has the same name on every host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 #[serde(rename = "VpsNetwork")]
 pub struct ServerNetwork {
     /// The network's name, unique in the cluster and case-insensitive.
     pub name: String,
     /// The customer that owns the network.
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
     /// The network's address range.
     pub range: IpNet,
@@ -80,6 +66,7 @@ pub struct ServerNetwork {
     /// The default gateway of the network's servers.
     pub gateway: IpAddr,
     /// Whether unused addresses of the range serve as decoys that expose scanners.
+    #[field(name = "decoys")]
     pub has_decoys: bool,
 }
 
@@ -91,86 +78,45 @@ impl ServerNetwork {
 }
 
 /// A network was added or changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkDefined {
     pub network: ServerNetwork,
 }
 
-impl NetworkDefined {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let ServerNetwork {
-            name,
-            customer,
-            range,
-            bridge,
-            gateway,
-            has_decoys,
-        } = &self.network;
-        out.string("name", name);
-        out.string("partition", customer);
-        out.word("range", range);
-        out.string("bridge", bridge);
-        out.word("gateway", gateway);
-        out.word("decoys", has_decoys);
-    }
-}
-
 /// A network without servers was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct NetworkRemoved {
     pub name: String,
 }
 
-impl NetworkRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("name", &self.name);
-    }
-}
-
 /// The id, name and customer by which an event refers to a server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Subject {
+    #[field(last)]
     pub id: ServerId,
     /// The server's name at the time of the event.
+    #[field(name = "vps")]
     pub name: String,
     /// The customer that owns the server.
     #[serde(rename = "partition")]
+    #[field(skip)]
     pub customer: String,
-}
-
-impl Subject {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("vps", &self.name);
-        out.word("id", self.id);
-    }
 }
 
 /// A server was added, which reserves its name, addresses and MAC addresses. A task started in the
 /// same log entry creates it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerAdded {
     #[serde(rename = "vps")]
+    #[field(name = "id", last)]
     pub server: ServerId,
     pub profile: ServerSpec,
     /// The host and pool that hold the server.
+    #[field(last)]
     pub place: PoolRef,
     /// Whether the server is started once it has been created.
+    #[field(name = "on", last)]
     pub is_on: bool,
-}
-
-impl ServerAdded {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            server,
-            profile,
-            place,
-            is_on,
-        } = self;
-        profile.list_fields(out);
-        out.word("id", server);
-        place.list_fields(out);
-        out.word("on", is_on);
-    }
 }
 
 /// The settings of a server changed. Memory and MAC address apply at its next start; a container
@@ -187,8 +133,8 @@ pub struct ServerChanged {
     pub is_live: bool,
 }
 
-impl ServerChanged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for ServerChanged {
+    fn list_fields(&self, out: &mut Fields) {
         let Self {
             server,
             after,
@@ -204,26 +150,14 @@ impl ServerChanged {
 }
 
 /// A start or a stop of a server was requested.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerPowerSet {
     pub subject: Subject,
     /// Whether the server should run.
+    #[field(name = "on")]
     pub is_on: bool,
     /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: u32,
-}
-
-impl ServerPowerSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            subject,
-            is_on,
-            grace_seconds,
-        } = self;
-        subject.list_fields(out);
-        out.word("on", is_on);
-        out.word("grace_seconds", grace_seconds);
-    }
 }
 
 /// The state of a server, as its engine reports it.
@@ -238,37 +172,35 @@ pub enum Condition {
 }
 
 /// A host reports the condition of its server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerObserved {
     pub subject: Subject,
     /// The state that the engine reported.
+    #[field(with = list_condition)]
     pub condition: Condition,
 }
 
-impl ServerObserved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        match &self.condition {
-            Condition::Running(mac) => {
-                out.word("condition", "running");
-                out.list("mac", mac.iter());
+fn list_condition(condition: &Condition, out: &mut Fields) {
+    match condition {
+        Condition::Running(mac) => {
+            out.word("condition", "running");
+            out.list("mac", mac.iter());
+        }
+        Condition::Stopped(stop) => {
+            out.word("condition", "stopped");
+            if let Some(stop) = stop {
+                stop.list_fields(out);
             }
-            Condition::Stopped(stop) => {
-                out.word("condition", "stopped");
-                if let Some(stop) = stop {
-                    stop.list_fields(out);
-                }
-            }
-            Condition::Failed(problem) => {
-                out.word("condition", "failed");
-                problem.list_fields(out);
-            }
+        }
+        Condition::Failed(problem) => {
+            out.word("condition", "failed");
+            problem.list_fields(out);
         }
     }
 }
 
 /// A server now belongs to another host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerMoved {
     pub subject: Subject,
     /// The server's new host and pool.
@@ -278,29 +210,8 @@ pub struct ServerMoved {
     pub mac_held_by: Option<String>,
 }
 
-impl ServerMoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            subject,
-            to,
-            mac_held_by,
-        } = self;
-        subject.list_fields(out);
-        to.list_fields(out);
-        if let Some(holder) = mac_held_by {
-            out.string("mac_held_by", holder);
-        }
-    }
-}
-
 /// A server is gone; its name, addresses and MAC addresses are free.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerRemoved {
     pub subject: Subject,
-}
-
-impl ServerRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-    }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{Fields, Subject};
+use super::{Fields, ListFields, Subject};
 use crate::ids::TaskId;
 
 /// The port of a check that specifies none.
@@ -96,17 +96,10 @@ impl FromStr for HealthCheckSetting {
 
 /// A server has answered its host's OPTIONS on a port for the first time. From now on its silence
 /// is a fault, on any host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SipAnswered {
     pub subject: Subject,
     pub port: u16,
-}
-
-impl SipAnswered {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("port", self.port);
-    }
 }
 
 /// How many of the phones that a server had before its last start have reached it since.
@@ -186,26 +179,21 @@ impl Display for PhonesBack {
 }
 
 /// The phones of a server that a task has interrupted are back, or the wait for them is over.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PhonesCounted {
     pub subject: Subject,
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
+    #[field(with = list_count)]
     pub count: PhonesBack,
 }
 
-impl PhonesCounted {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("job", self.task);
-        out.word("phones", self.count.phones);
-        out.word("back", self.count.back);
-        out.word("unheard", self.count.unheard);
-        out.list(
-            "offices",
-            self.count.offices.iter().map(|office| office.address),
-        );
-    }
+fn list_count(count: &PhonesBack, out: &mut Fields) {
+    out.word("phones", count.phones);
+    out.word("back", count.back);
+    out.word("unheard", count.unheard);
+    out.list("offices", count.offices.iter().map(|office| office.address));
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Actor, Country, Fields, Rule, Sealed, SettingsEvent, SharedFile, Text};
+use super::{Actor, Country, Fields, ListFields, Rule, Sealed, SettingsEvent, SharedFile, Text};
 use crate::time::Timestamp;
 
 impl SettingsEvent {
@@ -21,21 +21,11 @@ impl SettingsEvent {
 }
 
 /// An administrator changed settings; the settings' version grows by one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SettingsChanged {
     pub by: Actor,
     /// The changes, each setting at most once.
     pub changes: Vec<SettingChange>,
-}
-
-impl SettingsChanged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { by, changes } = self;
-        out.actor(by);
-        for change in changes {
-            change.list_fields(out);
-        }
-    }
 }
 
 /// Every host takes countries from this GeoIP database, a file that the hosts share. The settings'
@@ -48,8 +38,8 @@ pub struct GeoDatabaseChosen {
     pub by: Actor,
 }
 
-impl GeoDatabaseChosen {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for GeoDatabaseChosen {
+    fn list_fields(&self, out: &mut Fields) {
         let Self {
             file: SharedFile { digest, size },
             built_at,
@@ -63,7 +53,7 @@ impl GeoDatabaseChosen {
 }
 
 /// A telephone system was named or renamed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct EndpointNamed {
     /// The system's address or network; a single address is a full-length prefix.
     pub network: IpNet,
@@ -74,45 +64,23 @@ pub struct EndpointNamed {
     pub by: Actor,
 }
 
-impl EndpointNamed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            network,
-            name,
-            customer,
-            by,
-        } = self;
-        out.word("network", network);
-        out.text("name", name);
-        out.text("customer", customer);
-        out.actor(by);
-    }
-}
-
 /// A telephone system's name was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct EndpointUnnamed {
     /// The system's address or network.
     pub network: IpNet,
     pub by: Actor,
 }
 
-impl EndpointUnnamed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { network, by } = self;
-        out.word("network", network);
-        out.actor(by);
-    }
-}
-
 /// The whole URL of the webhook or of a feed. Its setting has only the shortened form from now on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UrlSealed {
     /// The feed; `None`: the webhook.
     pub feed: Option<Text>,
     /// The URL's scheme and host, followed by `/***`.
     pub shortened: Text,
     /// The whole URL.
+    #[field(skip)]
     pub url: Sealed,
     /// Who has set the URL; the cluster, if it has sealed a URL that an older event holds
     /// unencrypted.
@@ -126,20 +94,6 @@ impl UrlSealed {
             Some(feed) => format!("URL of the feed {}", feed.visible()),
             None => "URL of the webhook".to_owned(),
         }
-    }
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            feed,
-            shortened,
-            url: _,
-            by,
-        } = self;
-        if let Some(feed) = feed {
-            out.text("feed", feed);
-        }
-        out.text("shortened", shortened);
-        out.actor(by);
     }
 }
 
@@ -179,8 +133,8 @@ pub enum SettingChange {
     Webhook(Text),
 }
 
-impl SettingChange {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for SettingChange {
+    fn list_fields(&self, out: &mut Fields) {
         match self {
             Self::SipPorts(ports) => {
                 out.list(
@@ -240,8 +194,8 @@ pub struct GeoProtection {
     pub countries: Vec<Country>,
 }
 
-impl GeoProtection {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for GeoProtection {
+    fn list_fields(&self, out: &mut Fields) {
         let Self {
             is_on,
             policy,

@@ -5,7 +5,7 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Nic, PoolRef, Problem, Sealed, Subject, Trunks};
+use super::{Fields, ListFields, Nic, PoolRef, Problem, Sealed, Subject, Trunks};
 use crate::ids::{HostId, PairingId, RecoveryPointId, ServerId};
 use crate::time::Timestamp;
 
@@ -68,95 +68,79 @@ impl Site {
 }
 
 /// A site was invited, paired or changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SiteDefined {
+    #[field(with = list_site)]
     pub site: Site,
 }
 
-impl SiteDefined {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("site", &self.site.name);
-        out.word("paired", self.site.pin.is_some());
-        match &self.site.role {
-            SiteRole::Target(address) => out.string("address", address),
-            SiteRole::Source(policy) => {
-                out.word("host", policy.host);
-                out.string("partition", &policy.customer);
-                out.list("quota_bytes", policy.quota_bytes.iter());
-                out.word("keep_days", policy.keep_days);
-                out.list(
-                    "invited_until",
-                    policy.invitation.iter().map(|(_, until)| until),
-                );
-                let networks = policy
-                    .networks
-                    .iter()
-                    .map(|(source_network, network)| format!("{source_network}/{network}"));
-                out.strings("networks", &Vec::from_iter(networks));
-            }
+fn list_site(site: &Site, out: &mut Fields) {
+    out.string("site", &site.name);
+    out.word("paired", site.pin.is_some());
+    match &site.role {
+        SiteRole::Target(address) => out.string("address", address),
+        SiteRole::Source(policy) => {
+            out.word("host", policy.host);
+            out.string("partition", &policy.customer);
+            out.list("quota_bytes", policy.quota_bytes.iter());
+            out.word("keep_days", policy.keep_days);
+            out.list(
+                "invited_until",
+                policy.invitation.iter().map(|(_, until)| until),
+            );
+            let networks = policy
+                .networks
+                .iter()
+                .map(|(source_network, network)| format!("{source_network}/{network}"));
+            out.strings("networks", &Vec::from_iter(networks));
         }
     }
 }
 
 /// A site was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SiteRemoved {
     /// The site's name.
     pub site: String,
 }
 
-impl SiteRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("site", &self.site);
-    }
-}
-
 /// A site that keeps this cluster's copies does not answer, or answers again.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SiteJudged {
     /// The site's name.
     pub site: String,
     /// Why the site does not answer; `None`: it answers.
+    #[field(with = list_problem)]
     pub problem: Option<Problem>,
 }
 
-impl SiteJudged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("site", &self.site);
-        out.word("answers", self.problem.is_none());
-        if let Some(problem) = &self.problem {
-            problem.list_fields(out);
-        }
+fn list_problem(problem: &Option<Problem>, out: &mut Fields) {
+    out.word("answers", problem.is_none());
+    if let Some(problem) = problem {
+        problem.list_fields(out);
     }
 }
 
 /// A source begins to send a recovery point.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SitePointExpected {
     /// The source's name.
     pub site: String,
     /// The server, by its id in this cluster.
     #[serde(rename = "vps")]
+    #[field(name = "id")]
     pub server: ServerId,
     pub point: RecoveryPointId,
     /// The pool that receives the recovery point.
     pub place: PoolRef,
 }
 
-impl SitePointExpected {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("site", &self.site);
-        out.word("id", self.server);
-        out.word("point", self.point);
-        self.place.list_fields(out);
-    }
-}
-
 /// A source's recovery point has arrived completely. The same entry lists it as kept.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SitePointReceived {
     /// The server, by its id in this cluster.
     #[serde(rename = "vps")]
+    #[field(name = "id")]
     pub server: ServerId,
     pub point: RecoveryPointId,
     /// The time of arrival, by this cluster's clock.
@@ -167,33 +151,19 @@ pub struct SitePointReceived {
     pub answers_sip: bool,
 }
 
-impl SitePointReceived {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("id", self.server);
-        out.word("point", self.point);
-        out.word("at", self.at);
-        out.word("bytes", self.bytes);
-        out.word("answers_sip", self.answers_sip);
-    }
-}
-
 /// A source's allowlist has changed. It applies here once the source's servers are taken over.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SiteAllowlistSet {
     /// The source's name.
     pub site: String,
     /// The addresses and networks, at most [`Self::MAX`].
+    #[field(count)]
     pub networks: Vec<IpNet>,
 }
 
 impl SiteAllowlistSet {
     /// The most networks of one source. That many fill about a third of an event's maximum size.
     pub const MAX: usize = 1_000;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("site", &self.site);
-        out.word("networks", self.networks.len());
-    }
 }
 
 /// Which of two paired clusters runs a server.
@@ -209,28 +179,26 @@ pub enum ServerLocation {
 
 /// A server was taken over by a site, or goes back to its source. Each cluster writes what it
 /// knows.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerLocationSet {
     /// The other cluster's name.
+    #[field(last)]
     pub site: String,
     /// The server in this cluster.
     pub subject: Subject,
     /// Where the server is now.
     #[serde(rename = "whereabouts")]
+    #[field(with = list_location, last)]
     pub location: ServerLocation,
 }
 
-impl ServerLocationSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.string("site", &self.site);
-        match self.location {
-            ServerLocation::AtSite => out.word("is", "at_site"),
-            ServerLocation::AtSource => out.word("is", "at_source"),
-            ServerLocation::Returning(point) => {
-                out.word("is", "returning");
-                out.word("point", point);
-            }
+fn list_location(location: &ServerLocation, out: &mut Fields) {
+    match location {
+        ServerLocation::AtSite => out.word("is", "at_site"),
+        ServerLocation::AtSource => out.word("is", "at_source"),
+        ServerLocation::Returning(point) => {
+            out.word("is", "returning");
+            out.word("point", point);
         }
     }
 }
@@ -267,72 +235,56 @@ pub struct SettingsAtSource {
 }
 
 /// A source has reported the state of a server to its site.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct SourceServerSet {
     /// The source's name.
     pub site: String,
     /// The server, by its id in this cluster.
     #[serde(rename = "vps")]
+    #[field(name = "id")]
     pub server: ServerId,
     /// The server's state at the source.
     pub state: SourceState,
     /// The server's settings at the source; `None` if they are unchanged since the last report.
+    #[field(with = list_settings)]
     pub settings: Option<SettingsAtSource>,
     /// Whether this cluster has stopped the server because of that state.
+    #[field(name = "stopped_here")]
     pub is_stopped_here: bool,
 }
 
-impl SourceServerSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("site", &self.site);
-        out.word("id", self.server);
-        out.word("state", self.state.name());
-        if let Some(settings) = &self.settings {
-            out.string("vps", &settings.name);
-            out.string("customer", &settings.customer);
-            out.list(
-                "addresses",
-                settings
-                    .nics
-                    .iter()
-                    .flat_map(|nic| &nic.addresses)
-                    .map(|nic| nic.address),
-            );
-        }
-        out.word("stopped_here", self.is_stopped_here);
+fn list_settings(settings: &Option<SettingsAtSource>, out: &mut Fields) {
+    if let Some(settings) = settings {
+        out.string("vps", &settings.name);
+        out.string("customer", &settings.customer);
+        out.list(
+            "addresses",
+            settings
+                .nics
+                .iter()
+                .flat_map(|nic| &nic.addresses)
+                .map(|nic| nic.address),
+        );
     }
 }
 
 /// A user at a site has stopped or started a server that the site runs for this cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PowerAtSiteSet {
     /// The site's name.
+    #[field(last)]
     pub site: String,
     pub subject: Subject,
     /// Whether the server is switched on there.
+    #[field(name = "on", last)]
     pub is_on: bool,
 }
 
-impl PowerAtSiteSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.string("site", &self.site);
-        out.word("on", self.is_on);
-    }
-}
-
 /// A new server is made from the archive of another one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct ServerImported {
     /// The new server.
     pub subject: Subject,
     /// The server that was exported, by its id in this cluster if it has one.
     pub original: ServerId,
-}
-
-impl ServerImported {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("original", self.original);
-    }
 }

@@ -5,7 +5,10 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{AddressFilter, AllowedAddress, EngineKind, Fields, Mac, Rule, RuleMode, ServerOption};
+use super::{
+    AddressFilter, AllowedAddress, EngineKind, Fields, ListFields, Mac, Rule, RuleMode,
+    ServerOption,
+};
 
 /// An address of a server, which no other server has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,10 +134,6 @@ impl ServerSpec {
             .filter(|address| !other.has_address(*address))
     }
 
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.list_fields_aligned_with(self, out);
-    }
-
     /// Lists the fields of `self`, including optional ones that only `other` uses, because the
     /// audit log compares the two lists by position.
     pub(super) fn list_fields_aligned_with(&self, other: &Self, out: &mut Fields) {
@@ -196,5 +195,11 @@ impl ServerSpec {
                     .map(|option| format!("{}/{option}", option.name())),
             );
         }
+    }
+}
+
+impl ListFields for ServerSpec {
+    fn list_fields(&self, out: &mut Fields) {
+        self.list_fields_aligned_with(self, out);
     }
 }

@@ -58,10 +58,6 @@ macro_rules! events {
                     match self { $( Self::$variant(_) => Kind::$payload, )+ }
                 }
 
-                fn list_fields(&self, out: &mut Fields) {
-                    match self { $( Self::$variant(event) => event.list_fields(out), )+ }
-                }
-
                 fn encode(&self) -> Result<Vec<u8>, CodecError> {
                     match self { $( Self::$variant(event) => codec::pack(Kind::$payload, event), )+ }
                 }
@@ -70,6 +66,12 @@ macro_rules! events {
                     match self {
                         $( Self::$variant(event) => codec::pack(Kind::$payload, &Rewriting::new(event, rewrite)), )+
                     }
+                }
+            }
+
+            impl ListFields for $events {
+                fn list_fields(&self, out: &mut Fields) {
+                    match self { $( Self::$variant(event) => event.list_fields(out), )+ }
                 }
             }
 

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{
-    Actor, CommandRun, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose,
-    Stop, StoreKind, Subject, Transfer,
+    Actor, CommandRun, Fields, ImageOffer, ListFields, PoolRef, PoolSite, Problem, Sealed,
+    SnapshotPurpose, Stop, StoreKind, Subject, Transfer,
 };
 use crate::ids::{BatchId, Epoch, ImageId, RecoveryPointId, RunId, ServerId, TaskId};
 
@@ -211,8 +211,8 @@ pub struct TaskStarted {
     pub by: Actor,
 }
 
-impl TaskStarted {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
+impl ListFields for TaskStarted {
+    fn list_fields(&self, out: &mut Fields) {
         let Self {
             task,
             subject,
@@ -368,26 +368,21 @@ named! {
 }
 
 /// Sets the steps of a task, replacing the default steps for its kind of work.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TaskPlanned {
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
     /// All steps of the task, including those already done.
+    #[field(with = list_steps)]
     pub steps: Vec<Step>,
     /// The failure that makes the task roll back. The task then gets a new epoch, so that the
     /// failed request can no longer take effect.
     pub cause: Option<Problem>,
 }
 
-impl TaskPlanned {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { task, steps, cause } = self;
-        out.word("job", task);
-        out.list("steps", steps.iter().map(|step| step.name()));
-        if let Some(cause) = cause {
-            cause.list_fields(out);
-        }
-    }
+fn list_steps(steps: &[Step], out: &mut Fields) {
+    out.list("steps", steps.iter().map(|step| step.name()));
 }
 
 /// The result of a completed step.
@@ -438,85 +433,64 @@ impl Output {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TaskStepDone {
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
     pub step: Step,
+    #[field(with = list_output)]
     pub output: Output,
 }
 
-impl TaskStepDone {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { task, step, output } = self;
-        out.word("job", task);
-        out.word("step", step.name());
-        match output {
-            Output::Done => {}
-            Output::Sent(transfer) => {
-                out.list("base", transfer.base.iter());
-                transfer.rate.list_fields(out);
-            }
-            Output::Stopped(stop) => stop.list_fields(out),
-            Output::Lapsed => out.word("lapsed", true),
-            Output::TestBooted(answers_sip) => out.word("answers_sip", answers_sip),
-            Output::Unpacked(bytes) | Output::UnpackedExport(bytes) | Output::Uploaded(bytes) => {
-                out.word("bytes", bytes)
-            }
-            Output::Reached => out.word("reached", true),
-            Output::Overdue => out.word("overdue", true),
-            Output::Arrived(millis) => out.word("pause_millis", millis),
-            Output::Measured(bytes) => out.word("bytes", bytes),
-            Output::Cancelled(by) => out.actor(by),
-            Output::Fenced(clients) => clients
-                .iter()
-                .for_each(|client| out.string("fenced", client)),
-            Output::Ran(run) => out.list("exit_code", run.exit_code.iter()),
-            Output::Unchanged(run) => {
-                out.list("exit_code", run.exit_code.iter());
-                out.word("unchanged", true);
-            }
+fn list_output(output: &Output, out: &mut Fields) {
+    match output {
+        Output::Done => {}
+        Output::Sent(transfer) => {
+            out.list("base", transfer.base.iter());
+            transfer.rate.list_fields(out);
+        }
+        Output::Stopped(stop) => stop.list_fields(out),
+        Output::Lapsed => out.word("lapsed", true),
+        Output::TestBooted(answers_sip) => out.word("answers_sip", answers_sip),
+        Output::Unpacked(bytes) | Output::UnpackedExport(bytes) | Output::Uploaded(bytes) => {
+            out.word("bytes", bytes)
+        }
+        Output::Reached => out.word("reached", true),
+        Output::Overdue => out.word("overdue", true),
+        Output::Arrived(millis) => out.word("pause_millis", millis),
+        Output::Measured(bytes) => out.word("bytes", bytes),
+        Output::Cancelled(by) => out.actor(by),
+        Output::Fenced(clients) => clients
+            .iter()
+            .for_each(|client| out.string("fenced", client)),
+        Output::Ran(run) => out.list("exit_code", run.exit_code.iter()),
+        Output::Unchanged(run) => {
+            out.list("exit_code", run.exit_code.iter());
+            out.word("unchanged", true);
         }
     }
 }
 
 /// An attempt at a step failed, and another one follows.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TaskStepFailed {
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
     pub step: Step,
     /// Why the attempt failed.
     pub problem: Problem,
 }
 
-impl TaskStepFailed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            task,
-            step,
-            problem,
-        } = self;
-        out.word("job", task);
-        out.word("step", step.name());
-        problem.list_fields(out);
-    }
-}
-
 /// A task that creates a server was handed to another host, under a new epoch.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TaskHandedOver {
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
     /// The host and pool in which the server is now created.
     pub to: PoolRef,
-}
-
-impl TaskHandedOver {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.task);
-        self.to.list_fields(out);
-    }
 }
 
 /// How a task ended.
@@ -543,33 +517,24 @@ impl TaskOutcome {
 }
 
 /// A task ended. Other events in the same log entry record the consequences.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TaskEnded {
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: TaskId,
     /// The server that the task worked on; `None` if the task was to create a pool.
     pub subject: Option<Subject>,
     /// Whether the task completed, failed or was cancelled.
+    #[field(with = list_ending)]
     pub ending: TaskOutcome,
 }
 
-impl TaskEnded {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            task,
-            subject,
-            ending,
-        } = self;
-        out.word("job", task);
-        if let Some(subject) = subject {
-            subject.list_fields(out);
-        }
-        out.word("ending", ending.name());
-        match ending {
-            TaskOutcome::Completed => {}
-            TaskOutcome::Failed(problem) => problem.list_fields(out),
-            TaskOutcome::Cancelled(by) => out.actor(by),
-        }
+fn list_ending(ending: &TaskOutcome, out: &mut Fields) {
+    out.word("ending", ending.name());
+    match ending {
+        TaskOutcome::Completed => {}
+        TaskOutcome::Failed(problem) => problem.list_fields(out),
+        TaskOutcome::Cancelled(by) => out.actor(by),
     }
 }
 
@@ -605,38 +570,37 @@ impl LeftoverKind {
 }
 
 /// A volume or snapshot that a host has to remove if it exists. Hosts remove nothing else.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ListFields)]
 pub struct Leftover {
     /// The host and pool that may hold the data.
     pub place: PoolRef,
     /// The server to which the data belongs.
     #[serde(rename = "vps")]
+    #[field(name = "id")]
     pub server: ServerId,
     /// The volume or snapshot to remove.
+    #[field(with = list_remains)]
     pub remains: LeftoverKind,
 }
 
-impl Leftover {
-    fn list_fields(&self, out: &mut Fields) {
-        self.place.list_fields(out);
-        out.word("id", self.server);
-        match self.remains {
-            LeftoverKind::Volume(epoch)
-            | LeftoverKind::Diverged(epoch, _)
-            | LeftoverKind::Attachment(epoch)
-            | LeftoverKind::Image(epoch, _)
-            | LeftoverKind::SecondVolume(epoch) => out.word("epoch", epoch),
-            LeftoverKind::Snapshot(point) => out.word("point", point),
-        }
+fn list_remains(remains: &LeftoverKind, out: &mut Fields) {
+    match remains {
+        LeftoverKind::Volume(epoch)
+        | LeftoverKind::Diverged(epoch, _)
+        | LeftoverKind::Attachment(epoch)
+        | LeftoverKind::Image(epoch, _)
+        | LeftoverKind::SecondVolume(epoch) => out.word("epoch", epoch),
+        LeftoverKind::Snapshot(point) => out.word("point", point),
     }
 }
 
 /// Volumes or snapshots were marked for removal. A marked snapshot no longer counts as a recovery
 /// point.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct LeftoversNoted {
     /// The task that left the data behind, if any.
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: Option<TaskId>,
     /// The volumes and snapshots to remove, at most [`Self::MAX`].
     pub leftovers: Vec<Leftover>,
@@ -645,25 +609,10 @@ pub struct LeftoversNoted {
 impl LeftoversNoted {
     /// The most leftovers in one event. That many fill about half of an event's maximum size.
     pub const MAX: usize = 400;
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        if let Some(task) = &self.task {
-            out.word("job", task);
-        }
-        for leftover in &self.leftovers {
-            leftover.list_fields(out);
-        }
-    }
 }
 
 /// A host has removed a volume or snapshot that was marked for removal.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct LeftoverRemoved {
     pub leftover: Leftover,
-}
-
-impl LeftoverRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.leftover.list_fields(out);
-    }
 }

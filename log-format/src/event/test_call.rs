@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Sealed, Subject};
+use super::{Fields, ListFields, Sealed, Subject};
 use crate::ids::TaskId;
 
 /// The maximum length in characters of an account, of its domain, and of an echo number.
@@ -52,23 +52,21 @@ fn is_word(text: &str, extra_characters: &[u8]) -> bool {
 }
 
 /// A user has chosen the account for a server's test calls.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TestCallSet {
     pub subject: Subject,
+    #[field(with = list_setting)]
     pub setting: TestCallSetting,
 }
 
-impl TestCallSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        match &self.setting {
-            TestCallSetting::Template => out.word("mode", "template"),
-            TestCallSetting::Off => out.word("mode", "off"),
-            TestCallSetting::Account(account) => {
-                out.word("mode", "account");
-                out.string("account", &account.name);
-                out.string("echo_number", &account.echo_number);
-            }
+fn list_setting(setting: &TestCallSetting, out: &mut Fields) {
+    match setting {
+        TestCallSetting::Template => out.word("mode", "template"),
+        TestCallSetting::Off => out.word("mode", "off"),
+        TestCallSetting::Account(account) => {
+            out.word("mode", "account");
+            out.string("account", &account.name);
+            out.string("echo_number", &account.echo_number);
         }
     }
 }
@@ -210,37 +208,29 @@ impl TestCallOccasion {
 }
 
 /// A host has made a test call.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TestCallMade {
     pub subject: Subject,
     pub occasion: TestCallOccasion,
     /// The task that has caused the call.
     #[serde(rename = "job")]
+    #[field(name = "job")]
     pub task: Option<TaskId>,
+    #[field(with = list_call)]
     pub call: TestCall,
 }
 
-impl TestCallMade {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.word("occasion", self.occasion.name());
-        if let Some(task) = self.task {
-            out.word("job", task);
-        }
-        out.word(
-            "result",
-            self.call.fault.map_or("works", TestCallFault::name),
-        );
-        if let Some(status) = self.call.status {
-            out.word("status", status);
-        }
-        if let Some(millis) = self.call.setup_millis {
-            out.word("setup_millis", millis);
-        }
-        out.word("sent", self.call.sent);
-        out.word("echoed", self.call.echoed);
-        if let Some(score) = self.call.score() {
-            out.word("mos", score);
-        }
+fn list_call(call: &TestCall, out: &mut Fields) {
+    out.word("result", call.fault.map_or("works", TestCallFault::name));
+    if let Some(status) = call.status {
+        out.word("status", status);
+    }
+    if let Some(millis) = call.setup_millis {
+        out.word("setup_millis", millis);
+    }
+    out.word("sent", call.sent);
+    out.word("echoed", call.echoed);
+    if let Some(score) = call.score() {
+        out.word("mos", score);
     }
 }

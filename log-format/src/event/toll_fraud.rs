@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Country, Fields, RuleMode, Subject};
+use super::{Country, Fields, ListFields, RuleMode, Subject};
 use crate::time::Timestamp;
 
 /// The country in which a server's calls are domestic; `None`: its customer's, a learned one, or
@@ -137,89 +137,80 @@ impl Display for TollStop {
 }
 
 /// How a telephone system writes numbers for its carriers, as its answered calls show it.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct Dialling {
     /// The country of the system's own number.
+    #[field(list)]
     pub home: Option<Country>,
     /// The home country in which domestic calls have confirmed `prefixes` and `is_e164`.
+    #[field(list)]
     pub confirmed_in: Option<Country>,
     /// The prefixes before the numbers of domestic calls, the oldest first. Empty text means no
     /// prefix.
     pub prefixes: Vec<String>,
     /// Whether a domestic number had its calling code without a plus or an exit code.
+    #[field(skip)]
     pub is_e164: bool,
     /// The number of answered calls in the day before `at` whose numbers could not be parsed.
     pub unreadable: u32,
     /// Whether many of the unreadable calls came within an hour.
+    #[field(skip)]
     pub is_burst: bool,
     /// When this was found.
+    #[field(skip)]
     pub at: Timestamp,
 }
 
 /// A host has learned how its server writes numbers.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct DiallingLearned {
     pub subject: Subject,
     pub dialling: Dialling,
 }
 
-impl DiallingLearned {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.list("home", self.dialling.home.iter());
-        out.list("confirmed_in", self.dialling.confirmed_in.iter());
-        out.strings("prefixes", &self.dialling.prefixes);
-        out.word("unreadable", self.dialling.unreadable);
-    }
-}
-
 /// The cluster or a customer has another home country.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct HomeCountrySet {
     /// The customer; `None`: the cluster.
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: Option<String>,
     /// The country; `None` removes it.
+    #[field(list)]
     pub country: Option<Country>,
 }
 
-impl HomeCountrySet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        if let Some(customer) = &self.customer {
-            out.string("partition", customer);
-        }
-        out.list("country", self.country.iter());
-    }
-}
-
 /// A user has found a server's stopped calls legitimate. Their destinations are usual from now on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TollCallsAllowed {
     pub subject: Subject,
     #[serde(rename = "tolls")]
+    #[field(with = list_destinations)]
     pub destinations: Vec<Toll>,
 }
 
-impl TollCallsAllowed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.strings(
-            "destinations",
-            &Vec::from_iter(self.destinations.iter().map(ToString::to_string)),
-        );
-    }
+fn list_destinations(destinations: &[Toll], out: &mut Fields) {
+    out.strings(
+        "destinations",
+        &Vec::from_iter(destinations.iter().map(ToString::to_string)),
+    );
 }
 
 /// A telephone system's volume of calls to costly destinations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct TollLoad {
     /// Calls per hour.
+    #[field(name = "calls_an_hour")]
     pub calls: u32,
     /// Call minutes per hour.
+    #[field(skip)]
     pub minutes: u32,
     /// Concurrent answered calls.
+    #[field(skip)]
     pub at_once: u32,
+    #[field(skip)]
     pub calls_a_day: u32,
+    #[field(skip)]
     pub minutes_a_day: u32,
 }
 
@@ -232,16 +223,20 @@ pub struct UsualToll {
 }
 
 /// A telephone system's usual calls to costly destinations.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 #[serde(rename = "CallHabits")]
 pub struct CallBaseline {
     /// The home country that version 0.3.0 guessed. It is not used.
+    #[field(list)]
     pub home: Option<Country>,
     /// When the learning has begun.
+    #[field(skip)]
     pub since: Timestamp,
     /// When this baseline was computed.
+    #[field(skip)]
     pub at: Timestamp,
     /// The usual destinations, sorted.
+    #[field(name = "destinations", count)]
     pub usual: Vec<UsualToll>,
     /// The system's highest volume of such calls.
     pub peak: TollLoad,
@@ -253,38 +248,32 @@ impl CallBaseline {
 }
 
 /// A host has learned more of the calls of its server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct CallBaselineLearned {
     pub subject: Subject,
     #[serde(rename = "habits")]
     pub baseline: CallBaseline,
 }
 
-impl CallBaselineLearned {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.subject.list_fields(out);
-        out.list("home", self.baseline.home.iter());
-        out.word("destinations", self.baseline.usual.len());
-        out.word("calls_an_hour", self.baseline.peak.calls);
-    }
-}
-
 /// The provider has chosen the response to toll fraud for a customer.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 #[serde(rename = "PartitionTollsSet")]
 pub struct CustomerTollFraudSet {
     #[serde(rename = "partition")]
+    #[field(name = "partition")]
     pub customer: String,
     /// The mode of the rule `account-fraud`; `None`: the cluster's.
+    #[field(with = list_mode)]
     pub mode: Option<RuleMode>,
     /// The countries that all servers of the customer may always call.
+    #[field(with = list_always_call)]
     pub always_call: AlwaysCalled,
 }
 
-impl CustomerTollFraudSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.customer);
-        out.word("mode", self.mode.map_or("cluster", RuleMode::name));
-        out.list("always_call", self.always_call.0.iter());
-    }
+fn list_mode(mode: &Option<RuleMode>, out: &mut Fields) {
+    out.word("mode", mode.map_or("cluster", RuleMode::name));
+}
+
+fn list_always_call(always_call: &AlwaysCalled, out: &mut Fields) {
+    out.list("always_call", always_call.0.iter());
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Fields;
+use super::ListFields;
 use super::named::named;
 use crate::ids::RecoveryPointId;
 
@@ -24,7 +24,7 @@ named! {
 }
 
 /// The size, duration and bottleneck of a transfer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Rate {
     /// Bytes of the stream that the target acknowledged.
     pub bytes: u64,
@@ -33,15 +33,6 @@ pub struct Rate {
     /// The milliseconds in which data was in flight and no window or buffer limited the sender.
     pub busy_millis: u64,
     pub limiter: Limiter,
-}
-
-impl Rate {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("bytes", self.bytes);
-        out.word("millis", self.millis);
-        out.word("busy_millis", self.busy_millis);
-        out.word("limiter", self.limiter.name());
-    }
 }
 
 /// A snapshot has arrived whole at its target.

@@ -2,16 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Sealed};
+use super::{ListFields, Sealed};
 use crate::ids::BatchId;
 use crate::time::Timestamp;
 
 /// What an update runs, and how.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UpdateCommand {
     /// The program, which is the command's first word.
     pub program: String,
     /// The whole command as a JSON list of words, encrypted, since they may hold passwords.
+    #[field(skip)]
     pub words: Sealed,
     /// The maximum number of servers that are updated at once, after the first one.
     pub at_once: u16,
@@ -20,19 +21,10 @@ pub struct UpdateCommand {
 }
 
 /// The batch that the same entry begins runs this command.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UpdateDefined {
     pub batch: BatchId,
     pub command: UpdateCommand,
-}
-
-impl UpdateDefined {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("batch", self.batch);
-        out.string("program", &self.command.program);
-        out.word("at_once", self.command.at_once);
-        out.word("timeout_seconds", self.command.timeout_seconds);
-    }
 }
 
 /// The state of a server's service before an update, which it has to reach again afterwards.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Subject};
+use super::{Fields, ListFields, Subject};
 use crate::ids::HostId;
 use crate::time::Timestamp;
 
@@ -65,7 +65,7 @@ pub struct ServerUsage {
 }
 
 /// What the servers and backups of one host have used on one day of UTC.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UsageRecorded {
     /// The host that measured the usage.
     pub host: HostId,
@@ -73,25 +73,21 @@ pub struct UsageRecorded {
     pub day: u32,
     /// The billing month, counted from January of the year 0. It is the day's own month, unless
     /// that was already closed.
+    #[field(with = list_month)]
     pub month: u32,
     /// Whether no further event follows for this host and day.
+    #[field(name = "last")]
     pub is_last: bool,
     /// Up to [`Self::MAX_SERVERS`] servers.
+    #[field(count)]
     pub servers: Vec<ServerUsage>,
 }
 
 impl UsageRecorded {
     /// The most servers that fit into one event.
     pub const MAX_SERVERS: usize = 300;
+}
 
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("host", self.host);
-        out.word("day", self.day);
-        out.word(
-            "month",
-            format!("{:04}-{:02}", self.month / 12, self.month % 12 + 1),
-        );
-        out.word("last", self.is_last);
-        out.word("servers", self.servers.len());
-    }
+fn list_month(month: &u32, out: &mut Fields) {
+    out.word("month", format!("{:04}-{:02}", month / 12, month % 12 + 1));
 }

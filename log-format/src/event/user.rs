@@ -3,15 +3,16 @@
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, SignedIn};
+use super::{Fields, ListFields, SignedIn};
 use crate::ids::{SecretId, UserId};
 use crate::time::Timestamp;
 
 /// A user's identity at the time of an event. The leader fills it in, so that an audit record needs
 /// no other entry.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Person {
     /// Never changes, and is never used again.
+    #[field(name = "user")]
     pub id: UserId,
     /// The e-mail address at that time.
     pub email: String,
@@ -19,22 +20,8 @@ pub struct Person {
     pub name: String,
     /// The customers at that time; empty: all.
     #[serde(rename = "partitions")]
+    #[field(name = "partitions")]
     pub customers: Vec<String>,
-}
-
-impl Person {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            id,
-            email,
-            name,
-            customers,
-        } = self;
-        out.word("user", id);
-        out.string("email", email);
-        out.string("name", name);
-        out.strings("partitions", customers);
-    }
 }
 
 named! {
@@ -49,7 +36,7 @@ named! {
 }
 
 /// What an administrator enters about a user.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ListFields)]
 pub struct Profile {
     /// In lower case; the user signs in with it.
     pub email: String,
@@ -58,6 +45,7 @@ pub struct Profile {
     pub role: String,
     /// The customers for which the role applies, sorted; empty means all.
     #[serde(rename = "partitions")]
+    #[field(name = "partitions")]
     pub customers: Vec<String>,
     /// May be empty.
     pub first_name: String,
@@ -88,150 +76,92 @@ impl Profile {
         (&self.email, self.status, &self.role, &self.customers)
             != (&other.email, other.status, &other.role, &other.customers)
     }
-
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            email,
-            status,
-            role,
-            customers,
-            first_name,
-            last_name,
-            phone,
-            fax,
-        } = self;
-        out.string("email", email);
-        out.word("status", status.name());
-        out.string("role", role);
-        out.strings("partitions", customers);
-        out.string("first_name", first_name);
-        out.string("last_name", last_name);
-        out.string("phone", phone);
-        out.string("fax", fax);
-    }
 }
 
 /// An encrypted secret. Its key is kept beside the log, so deleting the key erases the secret.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct Sealed {
     /// The key, which seals only this secret.
     pub key: SecretId,
     /// The ciphertext.
+    #[field(skip)]
     pub bytes: Vec<u8>,
 }
 
 /// A link with which a user sets a password, once.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PasswordLink {
     /// SHA-256 of its secret.
+    #[field(skip)]
     pub hash: [u8; 32],
     pub until: Timestamp,
 }
 
 /// A user was added.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UserCreated {
     pub user: UserId,
     /// Role, customers and names.
     pub profile: Profile,
     /// The hash of the password, if one was given.
+    #[field(name = "has_password", is_some)]
     pub password: Option<Sealed>,
     /// The link to set a password, if none was given.
+    #[field(with = list_link)]
     pub link: Option<PasswordLink>,
 }
 
-impl UserCreated {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            user,
-            profile,
-            password,
-            link,
-        } = self;
-        out.word("user", user);
-        profile.list_fields(out);
-        out.word("has_password", password.is_some());
-        if let Some(link) = link {
-            out.word("link_until", link.until);
-        }
+fn list_link(link: &Option<PasswordLink>, out: &mut Fields) {
+    if let Some(link) = link {
+        out.word("link_until", link.until);
     }
 }
 
 /// A user was edited, suspended or activated.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UserChanged {
     pub user: UserId,
+    #[field(with = list_before)]
     pub before: Box<Profile>,
+    #[field(with = list_after)]
     pub after: Box<Profile>,
 }
 
-impl UserChanged {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            user,
-            before,
-            after,
-        } = self;
-        out.word("user", user);
-        out.word("state", "before");
-        before.list_fields(out);
-        out.word("state", "after");
-        after.list_fields(out);
-    }
+fn list_before(before: &Profile, out: &mut Fields) {
+    out.word("state", "before");
+    before.list_fields(out);
+}
+
+fn list_after(after: &Profile, out: &mut Fields) {
+    out.word("state", "after");
+    after.list_fields(out);
 }
 
 /// A user was removed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UserRemoved {
     pub user: Person,
 }
 
-impl UserRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user } = self;
-        user.list_fields(out);
-    }
-}
-
 /// A user may set a new password through a link. Any earlier link becomes invalid.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PasswordLinkIssued {
     pub user: Person,
     pub link: PasswordLink,
 }
 
-impl PasswordLinkIssued {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, link } = self;
-        user.list_fields(out);
-        out.word("until", link.until);
-    }
-}
-
 /// A user has a new password.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct PasswordSet {
     pub user: Person,
     /// The password's hash, encrypted.
+    #[field(skip)]
     pub password: Sealed,
     /// The hash of the link that is used up; `None`: the user gave the old password.
+    #[field(name = "by_link", is_some)]
     pub link: Option<[u8; 32]>,
     /// The second factor that came with the link.
     pub factor: Factor,
-}
-
-impl PasswordSet {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            user,
-            password: _,
-            link,
-            factor,
-        } = self;
-        user.list_fields(out);
-        out.word("by_link", link.is_some());
-        out.word("factor", factor.name());
-    }
 }
 
 /// The second factor that a user presented. Each is accepted once in the whole cluster.
@@ -256,76 +186,39 @@ impl Factor {
 }
 
 /// A user signs in with a second factor from now on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TotpEnrolled {
     pub user: Person,
     /// The authenticator's seed.
+    #[field(skip)]
     pub seed: Sealed,
     /// The time step whose code proved that the authenticator works.
+    #[field(skip)]
     pub step: u64,
     /// The hashes of the recovery codes.
+    #[field(count)]
     pub recovery_codes: Vec<[u8; 32]>,
 }
 
-impl TotpEnrolled {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            user,
-            seed: _,
-            step: _,
-            recovery_codes,
-        } = self;
-        user.list_fields(out);
-        out.word("recovery_codes", recovery_codes.len());
-    }
-}
-
 /// A user has no second factor any more.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TotpRemoved {
     pub user: Person,
 }
 
-impl TotpRemoved {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user } = self;
-        user.list_fields(out);
-    }
-}
-
 /// A wrong second factor came with the right password or link.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct TotpFailed {
     pub user: Person,
 }
 
-impl TotpFailed {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user } = self;
-        user.list_fields(out);
-    }
-}
-
 /// A user signed in with e-mail address and password.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ListFields)]
 pub struct UserSignedIn {
     pub user: Person,
     pub began: SignedIn,
     /// The key of the password that was checked.
+    #[field(skip)]
     pub password: SecretId,
     pub factor: Factor,
-}
-
-impl UserSignedIn {
-    pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self {
-            user,
-            began,
-            password: _,
-            factor,
-        } = self;
-        user.list_fields(out);
-        began.list_fields(out);
-        out.word("factor", factor.name());
-    }
 }
