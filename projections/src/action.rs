@@ -4,11 +4,10 @@ use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, Kind, MailEvent,
-    PoolChange, ServerLocation, SessionEnd, TaskKind, UserStatus, Value,
+    PoolChange, ServerLocation, SessionEnd, TaskKind, UserStatus, Value, network_of,
 };
 
 use crate::address::format_network;
-use crate::block_table::network_of;
 
 /// The object that an audited action applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

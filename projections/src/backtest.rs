@@ -18,7 +18,7 @@ use log_format::event::{
     Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
     AddressReleased, AttackEvent, AttackObserved, BlockReason, Class, DenyReason, DenylistEvent,
     Event, Evidence, HostEnrolled, HostEvent, NoteKind, NoteObserved, ReleaseCause, Rule, RuleMode,
-    Sanction, Scope, SettingsEvent, Text,
+    Sanction, Scope, SettingsEvent, Text, network_of,
 };
 use log_format::ids::{CommandId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -26,7 +26,7 @@ use log_format::time::Timestamp;
 use crate::decide::{
     Caller, Command, CommandBody, HostState, Model, Settings, decide_again, expired_events,
 };
-use crate::read::{ListSource, ReadModels, network_of};
+use crate::read::{ListSource, ReadModels};
 
 /// The maximum number of sources with penalties. It equals the number of sources that can have
 /// failed authentications at once, and is more than an administrator reads. Further sources are

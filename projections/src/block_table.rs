@@ -7,7 +7,9 @@ use std::net::IpAddr;
 use std::ops::Bound;
 
 use ipnet::IpNet;
-use log_format::event::{AddressBlocked, BlockReason, PhonesSpared, Sanction, Scope};
+use log_format::event::{
+    AddressBlocked, BlockReason, PhonesSpared, SITE_PREFIX, Sanction, Scope, network_of,
+};
 use log_format::ids::BlockId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -23,8 +25,6 @@ pub(crate) const MAX_BLOCKS_OF_ADDRESS: usize = 8;
 /// apart from the other blocks.
 pub(crate) const MAX_BLOCKS_AT_SYSTEMS: usize = 256;
 
-/// The prefix length of one site's IPv6 network.
-pub(crate) const SITE_PREFIX: u8 = 64;
 /// Prefix lengths that can be blocked for a time, longest first: a site's /64 and a customer's /56
 /// or /48 of IPv6. A wider block would hit other customers.
 const PREFIXES: [u8; 3] = [SITE_PREFIX, 56, 48];
@@ -51,20 +51,6 @@ pub(crate) fn networks_from(base: IpAddr) -> impl Iterator<Item = IpNet> {
     let of_length =
         move |length| (base_of(base, length)? == base).then(|| IpNet::new(base, length).ok())?;
     PREFIXES.into_iter().filter_map(of_length)
-}
-
-/// The network that a block with this scope covers.
-pub fn network_of(address: IpAddr, scope: Scope) -> IpNet {
-    let whole = IpNet::from(address);
-    match scope {
-        Scope::AroundPhones if address.is_ipv6() => network_of(address, Scope::Prefix(SITE_PREFIX)),
-        Scope::Address | Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => {
-            whole
-        }
-        Scope::Prefix(length) => {
-            IpNet::new(address, length).map_or(whole, |network| network.trunc())
-        }
-    }
 }
 
 /// One block of an address.

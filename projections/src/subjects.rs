@@ -8,11 +8,9 @@ use ipnet::IpNet;
 use log_format::event::{
     AccessEvent, AccountEvent, Alert, AttackEvent, CallerIdentified, ChapterEvent, ComputeEvent,
     DenylistEvent, Event, MailEvent, MembershipEvent, Person, Profile, Scope, Selection,
-    ServerSpec, SettingsEvent, Subject,
+    ServerSpec, SettingsEvent, Subject, network_of,
 };
 use log_format::ids::{HostId, ServerId, TaskId, UserId};
-
-use crate::block_table::network_of;
 
 /// Something that an event is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,12 +8,12 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
     Actor, AddressBlocked, AddressDenied, AttackKind, BlockReason, Country, DenyReason, Evidence,
-    Rule, Sanction, Scope, Text,
+    Rule, Sanction, Scope, Text, network_of,
 };
 use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
 use projections::host_status::FirewallMode;
-use projections::read::{AttackReason, DenylistRow, Reason, attacker_user_agent, network_of};
+use projections::read::{AttackReason, DenylistRow, Reason, attacker_user_agent};
 
 use super::shown;
 use crate::ports::ClusterView;

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
@@ -262,6 +263,23 @@ pub enum Scope {
     /// The address at the attacked system only, except the ports of its working phones. Of IPv6
     /// it is the address's whole /64.
     AroundPhones,
+}
+
+/// The prefix length of one site's IPv6 network.
+pub const SITE_PREFIX: u8 = 64;
+
+/// The network that a block with this scope covers.
+pub fn network_of(address: IpAddr, scope: Scope) -> IpNet {
+    let whole = IpNet::from(address);
+    match scope {
+        Scope::AroundPhones if address.is_ipv6() => network_of(address, Scope::Prefix(SITE_PREFIX)),
+        Scope::Address | Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => {
+            whole
+        }
+        Scope::Prefix(length) => {
+            IpNet::new(address, length).map_or(whole, |network| network.trunc())
+        }
+    }
 }
 
 impl Scope {

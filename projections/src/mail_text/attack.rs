@@ -5,12 +5,11 @@ use std::net::IpAddr;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AddressBlocked, AttackEvent, AttackKind, AttackObserved, BlockReason, DenyReason,
-    DenylistEvent, EnforcementMode, Event, Rule, Sanction, Scope,
+    DenylistEvent, EnforcementMode, Event, Rule, Sanction, Scope, network_of,
 };
 
 use super::{RenderedMail, Writer, visible};
 use crate::address::format_network;
-use crate::block_table::network_of;
 use crate::countries::country_name;
 use crate::decide::Server;
 use crate::read::describe_attack;

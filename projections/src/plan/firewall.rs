@@ -20,7 +20,7 @@ use log_format::envelope::Envelope;
 use log_format::event::{
     AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
     AttackEvent, BlockReason, BlockScope, ComputeEvent, DenylistEvent, EnforcementMode, Event,
-    HostEvent, PortRange, Rule, RuleMode, Sanction, Scope, SettingsEvent,
+    HostEvent, PortRange, Rule, RuleMode, Sanction, Scope, SettingsEvent, network_of,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -28,7 +28,7 @@ use log_format::time::Timestamp;
 pub use self::at_systems::{AtSystem, Sparing, SystemBlocks};
 pub use self::pairs::MAX_PAIRS;
 use super::customers::{self, CustomerRules, CustomersChange};
-use crate::block_table::{network_of, networks_from};
+use crate::block_table::networks_from;
 use crate::decide::precedence::names_one_address;
 use crate::decide::{DeniedBy, Exclusion, Model, Pair, Verdict};
 

@@ -119,12 +119,11 @@ impl EntryFilter {
 #[cfg(test)]
 mod tests {
     use log_format::envelope::Recorded;
-    use log_format::event::{AddressReleased, ReleaseCause, Scope};
+    use log_format::event::{AddressReleased, ReleaseCause, Scope, network_of};
     use log_format::ids::{Incarnation, Origin, OriginSequence, Salt};
     use log_format::time::Timestamp;
 
     use super::*;
-    use crate::block_table::network_of;
 
     fn entry(event: Event) -> Envelope {
         let observed_at = Timestamp::default();

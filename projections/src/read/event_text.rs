@@ -12,7 +12,7 @@ use log_format::event::{
     JoinTokenRevoked, KnownSourceRemoved, KnownSourcesSeen, MembershipEvent, NoteKind,
     NoteObserved, ProtectionTested, ReleaseCause, RetentionCut, Rule, Sanction, Scope,
     SealWitnessed, SessionEnd, SessionsEnded, SettingChange, SettingsChanged, SettingsEvent,
-    SignInsFailed, SignedIn, SpoolDropped, TailLossAccepted, TestOutcome,
+    SignInsFailed, SignedIn, SpoolDropped, TailLossAccepted, TestOutcome, network_of,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -418,10 +418,7 @@ fn describe_attack_event(event: &AttackEvent) -> String {
         AttackEvent::Noted(noted) => describe_note(noted),
         AttackEvent::PhonesSpared(spared) => format!(
             "A block of {} at {} lets {} through.",
-            crate::address::format_network(&crate::block_table::network_of(
-                spared.source,
-                Scope::AroundPhones
-            )),
+            crate::address::format_network(&network_of(spared.source, Scope::AroundPhones)),
             spared.system,
             counted(spared.phones.len() as u64, "working phone")
         ),
@@ -530,7 +527,7 @@ fn describe_denylist(event: &DenylistEvent) -> String {
                     format!("Port {port} of {source}")
                 }
                 Scope::AroundPhones => {
-                    let network = crate::block_table::network_of(*source, *scope);
+                    let network = network_of(*source, *scope);
                     format!(
                         "{}, except for its working phones,",
                         crate::address::format_network(&network)

@@ -66,8 +66,6 @@ pub use protection::settings::{LastChange, SettingsView};
 pub use protection::stale_devices::StaleDevice;
 pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, RECENT_MINUTES, Summary, SummaryView};
 
-pub use crate::block_table::network_of;
-
 pub(crate) use event_text::counted;
 #[cfg(test)]
 pub(crate) use protection::attacks::Outline;

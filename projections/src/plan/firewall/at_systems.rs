@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use log_format::event::{AttackObserved, PhonesSpared, Sanction, Scope};
+use log_format::event::{AttackObserved, PhonesSpared, Sanction, Scope, network_of};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::block_table::network_of;
 use crate::decide::Model;
 
 /// What a source may not send to the SIP ports of one system.

@@ -7,7 +7,7 @@ use log_format::envelope::Envelope;
 use log_format::event::{
     Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
     AddressReleased, AttackKind, BlockReason, DenyReason, DenylistEvent, Evidence, ReleaseCause,
-    Rule, Sanction, Scope, Text,
+    Rule, Sanction, Scope, Text, network_of,
 };
 use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::order::{BlockKey, RowOrder};
 use super::search::{BlockSearch, page_of};
-use crate::block_table::{Block, BlockTable, network_of};
+use crate::block_table::{Block, BlockTable};
 use crate::decide::DeniedBy;
 use crate::decide::precedence::AddressRules;
 use crate::networks::{Listed, NetworkList};

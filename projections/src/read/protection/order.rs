@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::Scope;
+use log_format::event::{Scope, network_of};
 use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
 
 use super::denylist::{AllowedRow, Denied, DenylistCounts, DenylistRow, DenylistView, Detail};
 use super::denylist::{block_row, denied_row, scope_of};
 use super::newest::Newest;
-use crate::block_table::{Block, network_of};
+use crate::block_table::Block;
 use crate::networks::Listed as _;
 use crate::read::{Found, Page};
 

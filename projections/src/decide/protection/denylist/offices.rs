@@ -5,11 +5,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{BlockReason, DenylistEvent, PhonesSpared, Sanction, Scope};
+use log_format::event::{
+    BlockReason, DenylistEvent, PhonesSpared, SITE_PREFIX, Sanction, Scope, network_of,
+};
 use log_format::time::Timestamp;
 
 use super::{DueBlock, Offence, dynamic_block};
-use crate::block_table::{SITE_PREFIX, network_of};
 use crate::decide::Model;
 use crate::decide::protection::escalation;
 
