@@ -4,47 +4,13 @@
 use api_types::cluster::{Entry, EntrySubject, EntrySubjectKind};
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, Kind, MailEvent, PoolChange,
-    Privilege, Selection, ServerOption, Subject, SubjectKind, TaskKind, Topic,
+    AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, MailEvent, PoolChange, Privilege,
+    Readers, Selection, ServerOption, Subject, SubjectKind, TaskKind, Topic,
 };
 use log_format::ids::{LogIndex, ServerId, TaskId};
 use log_format::time::Timestamp;
 use projections::decide::{Message, Rights, SYSTEM, Task, is_account_mail};
 use projections::read::{EntryFilter, ReadModels};
-use projections::subjects::named_customers;
-
-/// The kinds of events that a customer may see about itself. A new kind is hidden until it is
-/// listed here.
-const KINDS_VISIBLE_TO_CUSTOMERS: [Kind; 28] = [
-    Kind::ServerAdded,
-    Kind::ServerChanged,
-    Kind::ServerPowerSet,
-    Kind::ServerObserved,
-    Kind::ServerMoved,
-    Kind::ServerRemoved,
-    Kind::ServerKept,
-    Kind::ServerUndeleted,
-    Kind::ServerPurged,
-    Kind::TaskStarted,
-    Kind::TaskEnded,
-    Kind::OutageEnded,
-    Kind::PhonesCounted,
-    Kind::TestCallSet,
-    Kind::TestCallMade,
-    Kind::SnapshotRemoved,
-    Kind::ForwardSet,
-    Kind::CertificateChanged,
-    Kind::CertificateIssued,
-    Kind::AlertsRaised,
-    Kind::AlertsEnded,
-    Kind::CustomerCreated,
-    Kind::CustomerSuspended,
-    Kind::CustomerResumed,
-    Kind::QuotasSet,
-    Kind::CustomerListed,
-    Kind::CustomerDelisted,
-    Kind::CustomerUnblocked,
-];
 
 #[derive(Clone, Copy)]
 pub(crate) struct Viewer<'a> {
@@ -131,7 +97,7 @@ impl Viewer<'_> {
         } else if subject.kind == EntrySubjectKind::Server {
             let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.server(id));
             let names_only_own_customers =
-                || named_customers(event).next().is_some() && named_customers(event).all(is_own);
+                || event.named_customers().next().is_some() && event.named_customers().all(is_own);
             present.map_or_else(names_only_own_customers, |server| {
                 is_own(&server.profile.customer)
             })
@@ -174,8 +140,8 @@ impl Viewer<'_> {
                 spec.options.retain(|option| !names_others(option));
             }
         }
-        let mut customers = named_customers(event).peekable();
-        KINDS_VISIBLE_TO_CUSTOMERS.contains(&event.kind())
+        let mut customers = event.named_customers().peekable();
+        event.kind().is_shown_to_customer()
             && self.rights.has(Privilege::ServerRead)
             && customers.peek().is_some()
             && customers.all(is_own)
@@ -205,24 +171,40 @@ impl Viewer<'_> {
         if !(self.rights.has_access_to_all() && self.rights.has(Privilege::AuditRead)) {
             entry
                 .events
-                .retain(|recorded| !self.is_about_people(&recorded.event));
+                .retain(|recorded| !is_about_people(&recorded.event));
         }
     }
 
     /// Whether an event names something of a customer that the caller does not reach.
     fn is_foreign(self, event: &Event, at: Timestamp) -> bool {
-        let has_foreign = |alerts: &[Alert]| {
-            alerts
-                .iter()
-                .flat_map(|alert| &alert.servers)
-                .any(|server| !self.sees_customer(&server.customer, at))
+        let is_seen = match event.readers() {
+            Readers::System | Readers::Auditors => true,
+            Readers::AllCustomers => false,
+            Readers::OfSubjects => event
+                .named_customers()
+                .all(|name| self.sees_customer(name, at)),
+            Readers::OfServer(server) => server
+                .as_ref()
+                .is_some_and(|server| self.sees_customer(&server.customer, at)),
+            Readers::OfTask(id) => self.sees_task_with_id(*id),
+            Readers::OfBatch(id) => {
+                let batch = self.views.compute.batch(*id);
+                batch.is_some_and(|batch| batch.is_shown_to(self.rights))
+            }
+            Readers::OfNetwork(name) => self.sees_network(name, at),
+            Readers::ByContent => self.sees_content(event, at),
         };
-        let Event::Mail(event) = event else {
-            return matches!(event, Event::Compute(event) if !self.sees_compute(event, at));
-        };
-        matches!(&**event,
-            MailEvent::AlertsRaised(AlertsRaised { alerts, .. }) | MailEvent::AlertsEnded(AlertsEnded { alerts, .. })
-                if has_foreign(alerts))
+        !is_seen
+    }
+
+    fn sees_task_with_id(self, id: TaskId) -> bool {
+        let task = self.views.compute.task(id);
+        task.is_some_and(|task| self.sees_task(task))
+    }
+
+    fn sees_network(self, name: &str, at: Timestamp) -> bool {
+        let network = self.views.compute.network(name);
+        network.is_some_and(|network| self.sees_customer(&network.customer, at))
     }
 
     /// Whether the caller sees the customer that had this name at this time. An event that is older
@@ -238,117 +220,34 @@ impl Viewer<'_> {
                 .is_some_and(|present| self.rights.has_access_to(present))
     }
 
-    fn is_about_people(self, event: &Event) -> bool {
-        let Event::Mail(event) = event else {
-            return matches!(event, Event::Access(_) | Event::Account(_));
-        };
-        match &**event {
-            MailEvent::Chosen(_) | MailEvent::AlertMailsChosen(_) | MailEvent::LoginOrdered(_) => {
-                true
-            }
-            MailEvent::Queued(queued) => queued.topics.iter().any(|topic| {
-                is_account_mail(topic)
-                    || matches!(
-                        topic,
-                        Topic::CustomerAttack { .. }
-                            | Topic::CustomerSummary { .. }
-                            | Topic::StaleDevices { .. }
-                            | Topic::CustomerAlerts { .. }
-                    )
-            }),
-            // The mail server's answer may quote the address.
-            MailEvent::Failed(_) | MailEvent::Deferred(_) => !self.rights.has_access_to_all(),
-            MailEvent::ServerSet(_)
-            | MailEvent::NotificationsSet(_)
-            | MailEvent::Claimed(_)
-            | MailEvent::Sent(_)
-            | MailEvent::AlertsRaised(_)
-            | MailEvent::AlertsEnded(_)
-            | MailEvent::AlertSilenced(_)
-            | MailEvent::AlertDismissed(_)
-            | MailEvent::Tested(_)
-            | MailEvent::TestRefused(_)
-            | MailEvent::WebhookTested(_)
-            | MailEvent::Retried(_) => false,
-        }
-    }
-
-    /// Whether the caller may see an event about servers. One that names only an id or a name is
-    /// hidden once the cluster has forgotten its owner.
-    fn sees_compute(self, event: &ComputeEvent, at: Timestamp) -> bool {
+    /// The rules for the kinds whose readers are [`Readers::ByContent`].
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "a kind without a rule is hidden"
+    )]
+    fn sees_content(self, event: &Event, at: Timestamp) -> bool {
         use ComputeEvent as E;
-        let compute = &self.views.compute;
+        let Event::Compute(event) = event else {
+            // The topics of messages decide only whether they are about people.
+            return queued_topics(event).is_some();
+        };
         let sees_customer = |name: &String| self.sees_customer(name, at);
         let subject = |subject: &Subject| sees_customer(&subject.customer);
-        let sees_task = |id: TaskId| {
-            compute
-                .task(id)
-                .is_some_and(|sees_task| self.sees_task(sees_task))
-        };
-        let sees_batch = |id| {
-            compute
-                .batch(id)
-                .is_some_and(|sees_batch| sees_batch.is_shown_to(self.rights))
-        };
         let server = |id: ServerId| {
-            compute
-                .server(id)
-                .is_some_and(|server| sees_customer(&server.profile.customer))
-        };
-        let sees_network = |name: &str| {
-            compute
-                .network(name)
-                .is_some_and(|found| sees_customer(&found.customer))
+            let server = self.views.compute.server(id);
+            server.is_some_and(|server| sees_customer(&server.profile.customer))
         };
         let sees_offer = |offer: &ImageOffer| match offer {
             ImageOffer::All => true,
             ImageOffer::Customers(names) => names.iter().all(sees_customer),
         };
-        match event {
-            E::ServerAdded(added) => sees_customer(&added.profile.customer),
-            E::ServerChanged(changed) => {
-                sees_customer(&changed.after.customer) && sees_customer(&changed.before.customer)
-            }
-            E::ServerPowerSet(event) => subject(&event.subject),
-            E::ServerObserved(event) => subject(&event.subject),
-            E::ServerMoved(event) => subject(&event.subject),
-            E::ServerRemoved(event) => subject(&event.subject),
-            E::ServerKept(event) => subject(&event.subject),
-            E::ServerUndeleted(event) => subject(&event.subject),
-            E::ServerPurged(event) => subject(&event.subject),
-            E::CustomerKept(_) | E::CustomerUndeleted(_) | E::CustomerPurged(_) => false,
-            E::ServerEntered(event) => subject(&event.subject),
-            E::CallRecordsSet(set) => set.customer.as_ref().is_none_or(sees_customer),
-            E::CustomerDescribed(new) => sees_customer(&new.customer),
-            E::AcmeSet(_) => false,
-            E::CertificateNamesGiven(given) => sees_customer(&given.customer),
-            E::CertificateChanged(event) => event.server.as_ref().is_some_and(subject),
-            E::CertificateIssued(event) => event.server.as_ref().is_some_and(subject),
+        match &**event {
             E::CertificateFailed(event) => {
                 event.hook_problem.is_none() && event.server.as_ref().is_some_and(subject)
             }
-            E::CertificateInstalled(event) => subject(&event.subject),
-            E::CertificateNoted(event) => subject(&event.subject),
-            E::KeysExposed(event) => subject(&event.subject),
-            E::CertificateRevoked(event) => subject(&event.subject),
-            E::BatchOrdered(event) => sees_batch(event.batch),
-            E::BatchAdvanced(event) => sees_batch(event.batch),
-            E::UpdateDefined(event) => sees_batch(event.batch),
-            E::BatchCancelled(event) => sees_batch(event.batch),
-            E::CallsRead(read) => sees_customer(&read.customer),
-            E::PacketsFiltered(event) => subject(&event.subject),
-            E::SipAnswered(event) => subject(&event.subject),
-            E::RecoveryPointLost(event) => subject(&event.subject),
-            E::SnapshotRemoved(event) => subject(&event.subject),
-            E::RecoveryPointTested(event) => subject(&event.subject),
-            E::ServerAdopted(event) => subject(&event.subject),
-            E::ServerLocationSet(event) => subject(&event.subject),
-            E::PowerAtSiteSet(event) => subject(&event.subject),
-            E::ServerImported(event) => subject(&event.subject),
-            E::RecoveryPointKept(kept) => sees_customer(&kept.point.profile.customer),
             E::TaskStarted(started) => {
                 started.subject.iter().all(subject)
-                    && !matches!(&started.work, TaskKind::AddImage { offer, .. } if !sees_offer(offer))
+                    && !matches!(&started.work, TaskKind::AddImage { offer,.. } if !sees_offer(offer))
                     && !matches!(
                         started.work,
                         TaskKind::AdoptPool(_)
@@ -356,12 +255,6 @@ impl Viewer<'_> {
                             | TaskKind::ChangePool(PoolChange::Replace { .. })
                     )
             }
-            E::TaskEnded(ended) => ended.subject.iter().all(subject),
-            E::TaskPlanned(event) => sees_task(event.task),
-            E::TaskStepDone(event) => sees_task(event.task),
-            E::TaskStepFailed(event) => sees_task(event.task),
-            E::TaskHandedOver(event) => sees_task(event.task),
-            E::TaskDeadlineSet(event) => sees_task(event.task),
             E::LeasesWaived(waived) => waived.servers.iter().copied().all(server),
             E::LeftoversNoted(noted) => noted.task.map_or_else(
                 || {
@@ -370,86 +263,46 @@ impl Viewer<'_> {
                         .iter()
                         .all(|leftover| server(leftover.server))
                 },
-                sees_task,
+                |task| self.sees_task_with_id(task),
             ),
             E::LeftoverRemoved(removed) => server(removed.leftover.server),
-            E::NetworkDefined(defined) => sees_customer(&defined.network.customer),
-            E::NetworkRemoved(event) => sees_network(&event.name),
-            E::NetworkServicesSet(event) => sees_network(&event.name),
-            E::NetworkClassified(event) => sees_network(&event.network),
-            E::FaultObserved(_) | E::AddressRouted(_) => false,
-            E::FenceKeySet(_) | E::PathProbed(_) | E::FenceStageSet(_) | E::ServersAsked(_) => {
-                false
-            }
-            E::NetworkFenceSet(set) => sees_network(&set.name),
-            E::NetworkReachSet(set) => sees_network(&set.name),
-            E::ServerRanAlone(ran) => subject(&ran.subject),
-            E::NetworkRoutingSet(set) => sees_network(&set.name),
-            E::ForwardSet(set) => subject(&set.subject),
-            E::ReachabilityLost(event) => subject(&event.subject),
-            E::RenewalRescheduled(event) => event.server.as_ref().is_some_and(subject),
-            E::HookLimitFound(_) => false,
-            E::EncryptionSet(_) | E::EncryptionObserved(_) => false,
-            E::CallBaselineLearned(event) => subject(&event.subject),
-            E::TestCallSet(event) => subject(&event.subject),
-            E::TestCallMade(event) => subject(&event.subject),
-            E::DiallingLearned(event) => subject(&event.subject),
-            E::TollCallsAllowed(event) => subject(&event.subject),
-            E::HomeCountrySet(set) => set.customer.as_ref().is_none_or(sees_customer),
-            E::CustomerTollFraudSet(set) => sees_customer(&set.customer),
-            E::BridgeObserved(event) => sees_network(&event.network),
             E::NetworkPolicySet(set) => {
-                sees_network(&set.name) && set.policy.open_to.iter().all(sees_customer)
+                self.sees_network(&set.name, at) && set.policy.open_to.iter().all(sees_customer)
             }
-            E::CustomerListed(event) => sees_customer(&event.customer),
-            E::CustomerDelisted(event) => sees_customer(&event.customer),
-            E::CustomerUnblocked(event) => sees_customer(&event.customer),
-            E::CustomerCountriesSet(event) => sees_customer(&event.customer),
-            E::UnblockEnded(event) => event.customer.iter().all(sees_customer),
             E::NetworkOffered(event) => {
-                sees_network(&event.name) && event.customer.iter().all(sees_customer)
+                self.sees_network(&event.name, at) && event.customer.iter().all(sees_customer)
             }
-            E::UsageRecorded(event) => event.servers.iter().all(|row| subject(&row.subject)),
-            E::QuotasSet(set) => sees_customer(&set.customer),
-            E::LimitsImposed(imposed) => sees_customer(&imposed.customer),
-            E::VolumeMeasured(event) => subject(&event.subject),
-            E::PhonesCounted(event) => subject(&event.subject),
-            E::OutageEnded(event) => subject(&event.outage.subject),
-            E::RepositoryLocated(_) | E::PublicAddressesFound(_) => false,
-            E::ServerRemembered(known) => sees_customer(&known.profile.customer),
-            E::TaskCharged(_) => false,
             E::ImageDefined(defined) => sees_offer(&defined.image.offer),
             E::ScheduleDefined(defined) => match &defined.schedule.selection {
                 Selection::All => true,
                 Selection::Customer(name) => sees_customer(name),
                 Selection::Listed(ids) => ids.iter().copied().all(server),
             },
-            // Sites and repositories concern all customers.
-            E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => {
-                false
-            }
-            E::SitePointExpected(_) | E::SitePointReceived(_) | E::SourceServerSet(_) => false,
-            E::RecordCarried(_) | E::ChoicesFound(_) => false,
-            E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
-            E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) | E::RepositoryExamined(_) => {
-                false
-            }
-            // These name no server, network or customer.
-            E::HostCapabilitiesReported(_)
-            | E::HostReplaced(_)
-            | E::CapacityMeasured(_)
-            | E::PoolJudged(_)
-            | E::OverbookingSet(_)
-            | E::BillingZoneSet(_) => true,
-            E::DatasetDefined(_)
-            | E::DatasetRemoved(_)
-            | E::ImageUnpacked(_)
-            | E::ImageRemoved(_) => true,
-            E::ScheduleRemoved(_) | E::SlotsReset(_) | E::RunClaimed(_) | E::LinkJudged(_) => true,
-            E::FailoverSet(_) | E::LeasePolicySet(_) | E::DrainSet(_) => true,
-            E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::RoundClaimed(_) => true,
-            E::RoutinesBegun(_) | E::RoutinesAdvanced(_) | E::SpentPointsRemoved(_) => true,
-            E::RecoveryPointMeasured(_) | E::GuestSetupSealed(_) => true,
+            _ => false,
         }
     }
+}
+
+fn is_about_people(event: &Event) -> bool {
+    let is_personal = |topic: &Topic| {
+        is_account_mail(topic)
+            || matches!(
+                topic,
+                Topic::CustomerAttack { .. }
+                    | Topic::CustomerSummary { .. }
+                    | Topic::StaleDevices { .. }
+                    | Topic::CustomerAlerts { .. }
+            )
+    };
+    event.readers() == Readers::Auditors
+        || queued_topics(event).is_some_and(|topics| topics.iter().any(is_personal))
+}
+
+fn queued_topics(event: &Event) -> Option<&[Topic]> {
+    if let Event::Mail(event) = event
+        && let MailEvent::Queued(queued) = &**event
+    {
+        return Some(&queued.topics);
+    }
+    None
 }

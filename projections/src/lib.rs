@@ -52,7 +52,6 @@ pub mod saved;
 pub mod spans;
 pub mod subjects;
 pub mod times;
-pub mod undo;
 pub mod url;
 
 pub use address::{NeverBlocked, canonical, canonical_network};

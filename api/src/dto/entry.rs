@@ -6,10 +6,9 @@ use api_types::cluster::{
     Entry, EntryEvent, EntryField, EntrySubject, EntrySubjectKind, EventClass, FieldValue, HostName,
 };
 use log_format::envelope::{Envelope, Recorded};
-use log_format::event::{AccessEvent, Class, Event, Field, Value};
+use log_format::event::{AccessEvent, Class, Event, EventSubject, Field, Value};
 use log_format::ids::LogIndex;
 use projections::read::{ReadModels, actor_name, escape_for_display};
-use projections::subjects::{EventSubject, subjects};
 
 use super::shown;
 
@@ -99,7 +98,8 @@ fn event(
     views: &ReadModels,
 ) -> EntryEvent {
     let mut seen = BTreeSet::new();
-    let unique_subjects = subjects(event)
+    let unique_subjects = event
+        .subjects()
         .into_iter()
         .filter(|subject| seen.insert(*subject));
     let fields = event.fields().into_iter();

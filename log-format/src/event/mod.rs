@@ -2,8 +2,8 @@
 //! edited.
 //!
 //! The structs stand in one file for each family; `table.rs` gives each event its number on disk,
-//! its schema and its retention [`Class`]. A changed struct needs a new schema number, and the old
-//! struct stays: see docs/internals/versions.md.
+//! its schema, its retention [`Class`], its audit action and its readers. A changed struct needs a
+//! new schema number, and the old struct stays: see docs/internals/versions.md.
 //!
 //! A *schema* is one version of an event's payload. A *level* says which events a version of
 //! Palisade reads. To *fold* is to apply events to a state. A *sealed* value is encrypted with a
@@ -19,9 +19,11 @@ mod bridge;
 mod calls;
 mod certificate;
 mod chapter;
+mod columns;
 mod country;
 mod customer;
 mod customer_limits;
+mod declare;
 mod deletion;
 mod denylist;
 mod encryption;
@@ -65,6 +67,7 @@ mod settings;
 mod site;
 mod spec;
 pub(crate) mod spec_v1;
+mod subjects;
 mod table;
 mod task;
 mod test_call;
@@ -87,6 +90,7 @@ pub use bridge::*;
 pub use calls::{CallRecordsSet, CallRetention, CallsRead};
 pub use certificate::*;
 pub use chapter::*;
+pub use columns::*;
 pub use country::{Country, NoCountry};
 pub use customer::*;
 pub use customer_limits::*;
@@ -129,6 +133,7 @@ pub use service::*;
 pub use settings::*;
 pub use site::*;
 pub use spec::*;
+pub use subjects::EventSubject;
 pub use table::*;
 pub use task::*;
 pub use test_call::*;

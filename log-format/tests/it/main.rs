@@ -9,6 +9,7 @@
 )]
 
 mod chapters;
+mod columns;
 mod envelope;
 mod files;
 mod format;

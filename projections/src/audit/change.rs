@@ -3,7 +3,7 @@
 use log_format::event::{AccountEvent, Event, Field, Kind, MailEvent};
 use log_format::readers::HIDDEN;
 
-use crate::action::{as_account_event, as_mail_event, audit_spec, display_texts};
+use crate::action::{as_account_event, as_mail_event, display_texts};
 
 /// The fields with which an event names its user.
 const PERSON_FIELDS: [&str; 4] = ["user", "email", "name", "partitions"];
@@ -49,12 +49,12 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
     if kind == Kind::ChangeRequested {
         return Vec::new();
     }
-    let Some(audited) = audit_spec(kind) else {
+    let Some(audited) = kind.audit() else {
         return Vec::new();
     };
     let all_fields: Vec<Change> = event.fields().iter().map(Change::of_field).collect();
     let is_author_or_target =
-        |field: &str| field == "by" || audited.targets.iter().any(|(name, _)| *name == field);
+        |field: &str| field == "by" || audited.targets.iter().any(|target| target.field == field);
     let fields = all_fields
         .iter()
         .filter(|change| !is_author_or_target(&change.field))

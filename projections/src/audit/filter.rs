@@ -16,7 +16,7 @@ use super::who::{Author, Who, WhoKind};
 use crate::action::{affected_network, events, main_event};
 use crate::address::canonical_network;
 use crate::decide::{Accounts, Rights, SYSTEM, normalise_email, to_nfc};
-use crate::subjects::{WantedSubject, named_customers};
+use crate::subjects::WantedSubject;
 
 /// The conditions for a record; without any, every record matches.
 #[derive(Clone, Default)]
@@ -133,7 +133,7 @@ impl Filter {
             };
             // These records may be handed to the customer, who must not learn of the provider's
             // notes.
-            let mut named = named_customers(main).peekable();
+            let mut named = main.named_customers().peekable();
             record_customers(envelope, main, &author) == [name.as_str()]
                 || (main.kind() != Kind::CustomerDescribed
                     && named.peek().is_some()

@@ -1,12 +1,13 @@
 //! The audit record of an entry.
 
 use std::collections::BTreeSet;
+use std::slice;
 use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccountEvent, ComputeEvent, Event, HttpRequest, Kind, LoginMailOrdered, MailChosen, MailEvent,
-    RequestNoted, TaskEnded, TaskOutcome,
+    AccountEvent, ComputeEvent, Event, HttpRequest, Kind, Owner, RequestNoted, TaskEnded,
+    TaskOutcome,
 };
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
@@ -16,8 +17,8 @@ use super::change::Change;
 use super::values::SettingHistory;
 use super::who::{Author, Who};
 use crate::action::{
-    ONE_TIME_PASSWORD, Target, action_name, as_account_event, as_mail_event, customer_of_server,
-    events, is_audited, main_event, targets,
+    ONE_TIME_PASSWORD, Target, action_name, as_account_event, events, is_audited, main_event,
+    targets,
 };
 use crate::decide::SYSTEM;
 use crate::read::HostsView;
@@ -350,79 +351,53 @@ fn has_provider_only_part(envelope: &Envelope) -> bool {
 /// The customers that own what was changed. A request that changed nothing belongs to the customers
 /// of its user.
 fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
-    let of_author = || {
-        author
+    if let Some(customers) = customers_before_and_after(main) {
+        return customers;
+    }
+    let owner = main
+        .kind()
+        .audit()
+        .map_or(Owner::System, |audit| audit.owner);
+    match owner {
+        Owner::System => vec![SYSTEM.to_owned()],
+        Owner::Customer => vec![main.named_customers().next().unwrap_or(SYSTEM).to_owned()],
+        Owner::User => main.named_customers().map(str::to_owned).collect(),
+        Owner::Author => author
             .user
             .map(|user| user.customers.clone())
-            .unwrap_or_default()
-    };
-    let union = |left: &[String], right: &[String]| match left.is_empty() || right.is_empty() {
-        true => Vec::new(),
-        false => left
-            .iter()
-            .chain(right)
-            .cloned()
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .collect(),
-    };
-    if let Some(
-        MailEvent::Chosen(MailChosen { user, .. })
-        | MailEvent::LoginOrdered(LoginMailOrdered { user, .. }),
-    ) = as_mail_event(main)
-    {
-        return user.customers.clone();
+            .unwrap_or_default(),
+        Owner::AllCustomers => Vec::new(),
     }
-    // A customer must not learn of the provider's notes.
-    if main.kind() == Kind::CustomerDescribed {
+}
+
+/// The customers of an event that may give a server, a role or a user to other customers.
+fn customers_before_and_after(main: &Event) -> Option<Vec<String>> {
+    // The record of a server's move to another customer names both, so it is the provider's.
+    if let Event::Compute(event) = main
+        && let ComputeEvent::ServerChanged(changed) = &**event
+        && changed.before.customer != changed.after.customer
+    {
+        return Some(vec![SYSTEM.to_owned()]);
+    }
+    let event = as_account_event(main)?;
+    if let AccountEvent::RoleDefined(defined) = event {
+        let before = defined.before.as_ref()?;
+        return Some(union(
+            slice::from_ref(&before.customer),
+            slice::from_ref(&defined.role.customer),
+        ));
+    }
+    if let AccountEvent::UserChanged(changed) = event {
+        return Some(union(&changed.before.customers, &changed.after.customers));
+    }
+    None
+}
+
+/// The union of two lists of customers. An empty list means all customers.
+fn union(left: &[String], right: &[String]) -> Vec<String> {
+    if left.is_empty() || right.is_empty() {
         return Vec::new();
     }
-    if let Some(customer) = customer_of_server(main) {
-        return vec![customer.clone()];
-    }
-    let Some(event) = as_account_event(main) else {
-        let is_personal = matches!(
-            main.kind(),
-            Kind::ChangeRequested
-                | Kind::SessionsEnded
-                | Kind::BatchOrdered
-                | Kind::BatchCancelled
-                | Kind::UpdateDefined
-        );
-        return if is_personal {
-            of_author()
-        } else {
-            vec![SYSTEM.to_owned()]
-        };
-    };
-    match event {
-        AccountEvent::CustomerCreated(event) => vec![event.customer.clone()],
-        AccountEvent::CustomerRemoved(event) => vec![event.customer.clone()],
-        AccountEvent::CustomerSuspended(event) => vec![event.customer.clone()],
-        AccountEvent::CustomerResumed(event) => vec![event.customer.clone()],
-        AccountEvent::RoleDefined(event) => {
-            let before = event.before.as_ref().unwrap_or(&event.role);
-            union(
-                std::slice::from_ref(&before.customer),
-                std::slice::from_ref(&event.role.customer),
-            )
-        }
-        AccountEvent::RoleRemoved(event) => vec![event.role.customer.clone()],
-        AccountEvent::UserCreated(event) => event.profile.customers.clone(),
-        AccountEvent::UserChanged(event) => union(&event.before.customers, &event.after.customers),
-        AccountEvent::UserRemoved(event) => event.user.customers.clone(),
-        AccountEvent::PasswordLinkIssued(event) => event.user.customers.clone(),
-        AccountEvent::PasswordSet(event) => event.user.customers.clone(),
-        AccountEvent::TotpEnrolled(event) => event.user.customers.clone(),
-        AccountEvent::TotpRemoved(event) => event.user.customers.clone(),
-        AccountEvent::TotpFailed(event) => event.user.customers.clone(),
-        AccountEvent::UserSignedIn(event) => event.user.customers.clone(),
-        AccountEvent::ApiTokenCreated(event) => event.user.customers.clone(),
-        AccountEvent::ApiTokensRevoked(event) => event.user.customers.clone(),
-        AccountEvent::CallerIdentified(_) | AccountEvent::RequestNoted(_) => of_author(),
-        AccountEvent::ApiTokensUsed(_)
-        | AccountEvent::SessionsUsed(_)
-        | AccountEvent::OldEventsExpire(_)
-        | AccountEvent::AuditRetentionSet(_) => vec![SYSTEM.to_owned()],
-    }
+    let names: BTreeSet<&String> = left.iter().chain(right).collect();
+    names.into_iter().cloned().collect()
 }

@@ -7,13 +7,12 @@
 use std::collections::BTreeMap;
 
 use log_format::envelope::Envelope;
-use log_format::event::{AccountEvent, Event, HttpRequest, Kind, Text};
+use log_format::event::{AccountEvent, Event, EventSubject, HttpRequest, Kind, Text};
 use log_format::ids::LogIndex;
 use serde::{Deserialize, Serialize};
 
 use super::{Caller, Refused};
 use crate::action::main_target;
-use crate::subjects::{EventSubject, subjects};
 
 /// The maximum number of resources whose last change is kept. A read from before the evicted
 /// changes counts as stale.
@@ -53,9 +52,10 @@ fn edited_resource(event: &Event) -> Option<String> {
     }
     let target = main_target(event)?;
     let resource_of_kind = |kind: &str| Some(format!("{kind} {}", target.name));
-    match (subjects(event).first(), target.kind) {
+    match (event.subjects().first(), target.kind) {
         (_, "address") if matches!(event, Event::Denylist(_)) => Some("lists".to_owned()),
-        (Some(EventSubject::Address(_)), _) => crate::subjects::named_customers(event)
+        (Some(EventSubject::Address(_)), _) => event
+            .named_customers()
             .next()
             .map(|customer| format!("lists {customer}")),
         // In the audit log, the network of a fence or a route has the target kind `name`.

@@ -20,7 +20,6 @@ use log_format::event::{
 use log_format::ids::{HostId, Salt};
 use log_format::time::Timestamp;
 
-pub use self::kinds::{BackupRule, backup_rule};
 use crate::audit::{CarriedEntry, kept_since};
 use crate::decide::{Accounts, CustomerStage, KeptCustomer, SITE_FEED_SCHEME};
 use crate::read::{HostsView, ReadModels};

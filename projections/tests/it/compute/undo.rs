@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use projections::undo::Undo;
+use log_format::event::Undo;
 
 use super::*;
 
@@ -332,7 +332,7 @@ fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
     .concat();
     for kind in Kind::ALL.iter().copied() {
         let has_row = rows.iter().any(|(event, _)| event.kind() == kind);
-        assert_eq!(has_row, Undo::of(kind) == Undo::Restored, "{kind:?}");
+        assert_eq!(has_row, kind.undo() == Undo::Restored, "{kind:?}");
     }
     let read_all =
         |cluster: &Cluster, name| Vec::from_iter(rows.iter().map(|(_, read)| read(cluster, name)));

@@ -1,10 +1,12 @@
 import { expect, test } from 'vitest';
-import source from '../../../../../projections/src/action.rs?raw';
+import table from '../../../../../log-format/src/event/table.rs?raw';
+import rules from '../../../../../projections/src/action.rs?raw';
 import type { AuditRecord } from '../../lib/dto';
 import { audit as german } from '../../words/de/audit/audit';
 import { describeRecord } from './describe';
 
 test('German has words for every action that a host records', () => {
+  const source = table + rules;
   const actions = [...source.matchAll(/"([a-z-]+\.[a-z-]+)"/g)].map(([, action = '']) => action);
   expect(actions.length).toBeGreaterThan(100);
   expect(actions.filter((action) => german.actions[action] === undefined)).toEqual([]);

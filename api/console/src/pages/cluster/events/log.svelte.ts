@@ -6,7 +6,8 @@ import { between } from '../../../lib/range';
 import { clock } from '../../../state/clock.svelte';
 import { live } from '../../../state/live.svelte';
 import { route } from '../../../state/route.svelte';
-import { isName, isSource, KINDS, readGroup, type Entry } from './entries';
+import { isName, isSource, readGroup, type Entry } from './entries';
+import { KINDS } from './kinds';
 
 const ROWS = 50;
 /**
