@@ -1269,7 +1269,7 @@ events! {
         /// The routing of a network's addresses has changed.
         0x0c57 NetworkRoutingSet(NetworkRoutingSet) {
             schema: 1, class: Audit, level: 16, group: Servers,
-            action: "network.route", targets: ["name" in "network"], owner: System,
+            action: "network.route", targets: ["network" in "name"], owner: System,
             subjects: [], readers: OfNetwork(name),
             backup: History, undo: Repeated,
         }
@@ -1370,7 +1370,7 @@ events! {
         /// A network is fenced by its gateway, or by a majority.
         0x0c66 NetworkFenceSet(NetworkFenceSet) {
             schema: 1, class: Audit, level: 17, group: Servers,
-            action: "network.fence", targets: ["name" in "network"], owner: System,
+            action: "network.fence", targets: ["network" in "name"], owner: System,
             subjects: [], readers: OfNetwork(name),
             backup: History, undo: Repeated,
         }

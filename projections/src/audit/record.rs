@@ -123,6 +123,42 @@ impl Outcome {
     }
 }
 
+/// The version whose rules make a record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Version {
+    Present,
+    /// 0.3.0 and earlier versions.
+    Earlier,
+}
+
+impl Version {
+    /// Whether the network of an event is a change in the record, and not its target.
+    fn lists_network_as_change(self, event: &Event) -> bool {
+        self == Self::Earlier
+            && matches!(
+                event.kind(),
+                Kind::NetworkFenceSet | Kind::NetworkRoutingSet
+            )
+    }
+
+    fn targets(self, event: &Event) -> Vec<Target> {
+        if self.lists_network_as_change(event) {
+            return Vec::new();
+        }
+        targets(event)
+    }
+
+    fn changes(self, seq: LogIndex, event: &Event, values: &SettingHistory) -> Vec<Change> {
+        let mut changes = values.changes(seq, event);
+        if self.lists_network_as_change(event) {
+            for network in targets(event) {
+                changes.insert(0, Change::set_to("name", network.name));
+            }
+        }
+        changes
+    }
+}
+
 impl Record {
     /// The record of an entry; `None` if the entry has only observations or bookkeeping. `values`
     /// must include all earlier entries. The caller must already have hidden the texts that the
@@ -133,11 +169,41 @@ impl Record {
         values: &SettingHistory,
         hosts: &HostsView,
     ) -> Option<Self> {
+        Self::of_version(Version::Present, seq, envelope, values, hosts)
+    }
+
+    /// The records that earlier versions wrote for an entry into their exports: that of 0.3.0, and
+    /// that of the versions before it. They have no names of hosts.
+    pub fn of_earlier_versions(
+        seq: LogIndex,
+        envelope: &Envelope,
+        values: &SettingHistory,
+    ) -> Vec<Self> {
+        let hosts = HostsView::default();
+        let Some(record) = Self::of_version(Version::Earlier, seq, envelope, values, &hosts) else {
+            return Vec::new();
+        };
+        vec![record.clone(), record.into_legacy_form()]
+    }
+
+    fn of_version(
+        version: Version,
+        seq: LogIndex,
+        envelope: &Envelope,
+        values: &SettingHistory,
+        hosts: &HostsView,
+    ) -> Option<Self> {
         let Some(carried) = CarriedEntry::extract_from(envelope) else {
-            return Self::of_events(seq, envelope, values, hosts);
+            return Self::of_events(version, seq, envelope, values, hosts);
         };
         // The lost cluster's host ids belong to other hosts in this cluster.
-        let record = Self::of_events(seq, &carried.envelope, values, &HostsView::default())?;
+        let record = Self::of_events(
+            version,
+            seq,
+            &carried.envelope,
+            values,
+            &HostsView::default(),
+        )?;
         Some(Self {
             host_name: carried.host_name,
             ..record
@@ -145,6 +211,7 @@ impl Record {
     }
 
     fn of_events(
+        version: Version,
         seq: LogIndex,
         envelope: &Envelope,
         values: &SettingHistory,
@@ -159,7 +226,7 @@ impl Record {
         let mut seen_targets = BTreeSet::new();
         let targets = described_events
             .iter()
-            .flat_map(|event| targets(event))
+            .flat_map(|event| version.targets(event))
             .filter(|target| seen_targets.insert(target.clone()));
         let mut record = Self {
             seq,
@@ -186,7 +253,7 @@ impl Record {
         };
         described_events
             .retain(|event| event.kind() == main.kind() || event.kind() != Kind::SessionsEnded);
-        record.changes = changes(seq, &described_events, values);
+        record.changes = changes(version, seq, &described_events, values);
         if record.targets.is_empty()
             && let Some(request) = &record.request
         {
@@ -202,8 +269,7 @@ impl Record {
     }
 
     /// The record as 0.2.0 and earlier versions wrote it into their exports.
-    #[must_use]
-    pub fn into_legacy_form(mut self) -> Self {
+    fn into_legacy_form(mut self) -> Self {
         match self.action {
             ONE_TIME_PASSWORD => self.action = "request.run",
             "vps.forward" => self.customers = vec![SYSTEM.to_owned()],
@@ -287,10 +353,15 @@ fn sentence(events: &[&Event], hosts: &HostsView) -> String {
 
 /// The changes that these events make. If all events have the same changes, they are listed once.
 /// Otherwise each change names its target if there are several targets.
-fn changes(seq: LogIndex, events: &[&Event], values: &SettingHistory) -> Vec<Change> {
+fn changes(
+    version: Version,
+    seq: LogIndex,
+    events: &[&Event],
+    values: &SettingHistory,
+) -> Vec<Change> {
     let by_event = events
         .iter()
-        .map(|event| (*event, values.changes(seq, event)));
+        .map(|event| (*event, version.changes(seq, event, values)));
     let mut by_event: Vec<_> = by_event
         .filter(|(_, changes)| !changes.is_empty())
         .collect();
@@ -301,7 +372,13 @@ fn changes(seq: LogIndex, events: &[&Event], values: &SettingHistory) -> Vec<Cha
             .map(|(_, changes)| changes)
             .unwrap_or_default();
     }
-    let name = |event| targets(event).into_iter().next().map(|target| target.name);
+    let name = |event| {
+        version
+            .targets(event)
+            .into_iter()
+            .next()
+            .map(|target| target.name)
+    };
     let has_several_targets =
         !by_event.is_sorted_by(|(one, _), (next, _)| name(*one) == name(*next));
     let named = by_event.into_iter().flat_map(|(event, changes)| {

@@ -18,6 +18,31 @@ use crate::read::{HostsView, SortOrder};
 const ENTRIES_PER_CHAPTER: u64 = 16_384;
 
 #[test]
+fn a_fence_has_its_network_as_target_except_in_earlier_exports() {
+    let fenced = NetworkFenceSet {
+        name: "lan".into(),
+        fence: NetworkFence::Gateway,
+    };
+    let record = last_record(vec![vec![fenced.clone().into()]]);
+    let network = Target {
+        kind: "network",
+        name: "lan".into(),
+    };
+    assert_eq!(record.targets, [network]);
+    let fence = Change::set_to("fence", "gateway".into());
+    assert_eq!(record.changes, std::slice::from_ref(&fence));
+
+    let entry = envelope(1, vec![fenced.into()]);
+    let earlier = Record::of_earlier_versions(LogIndex::new(1), &entry, &SettingHistory::default());
+    let expected = Record {
+        targets: Vec::new(),
+        changes: vec![Change::set_to("name", "lan".into()), fence],
+        ..record
+    };
+    assert_eq!(earlier, [expected.clone(), expected]);
+}
+
+#[test]
 fn an_unblock_by_token_names_the_token_and_its_owner() {
     let token = ApiTokenId::parse("Ab12Cd34").unwrap();
     let credential = Credential {

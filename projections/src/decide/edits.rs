@@ -50,6 +50,13 @@ fn edited_resource(event: &Event) -> Option<String> {
     if NO_EDITS.contains(&event.kind()) {
         return None;
     }
+    // Saved states hold this key, and each version must fold them to the same bytes.
+    if matches!(
+        event.kind(),
+        Kind::NetworkFenceSet | Kind::NetworkRoutingSet
+    ) {
+        return Some(format!("settings {}", event.kind().name()));
+    }
     let target = main_target(event)?;
     let resource_of_kind = |kind: &str| Some(format!("{kind} {}", target.name));
     match (event.subjects().first(), target.kind) {
@@ -58,8 +65,6 @@ fn edited_resource(event: &Event) -> Option<String> {
             .named_customers()
             .next()
             .map(|customer| format!("lists {customer}")),
-        // In the audit log, the network of a fence or a route has the target kind `name`.
-        (_, "name") => resource_of_kind("network"),
         (_, kind @ ("network" | "role" | "schedule")) => resource_of_kind(kind),
         (Some(EventSubject::Server(id, _)), _) => Some(format!("server {id}")),
         (Some(EventSubject::User(id, _)), _) => Some(format!("user {id}")),

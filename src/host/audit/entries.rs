@@ -102,9 +102,9 @@ impl Entries {
         claimed: Value,
         sealed: LogIndex,
     ) -> Result<(), &'static str> {
-        let record = self
-            .close_entry()
-            .ok_or("the record has no events: some were removed")?;
+        const NO_EVENTS: &str = "the record has no events: some were removed";
+        let (index, envelope) = self.close_entry().ok_or(NO_EVENTS)?;
+        let record = self.record_of(index, &envelope).ok_or(NO_EVENTS)?;
         let text = |pointer| {
             claimed
                 .pointer(pointer)
@@ -112,15 +112,18 @@ impl Entries {
                 .unwrap_or_default()
         };
         let host = HostId::new(text("/host/id").parse().unwrap_or_default());
-        let record = Record {
-            host,
-            host_name: text("/host/name").to_owned(),
-            ..record
-        };
+        let host_name = text("/host/name").to_owned();
         let claimed = Line::Record(claimed);
-        if Line::record(&record, sealed) != claimed
-            && Line::record(&record.into_legacy_form(), sealed) != claimed
-        {
+        let is_claimed = |record: Record| {
+            let record = Record {
+                host,
+                host_name: host_name.clone(),
+                ..record
+            };
+            Line::record(&record, sealed) == claimed
+        };
+        let earlier_records = || Record::of_earlier_versions(index, &envelope, &self.values);
+        if !is_claimed(record) && !earlier_records().into_iter().any(is_claimed) {
             return Err("the record does not say what its events say");
         }
         Ok(())
@@ -128,9 +131,12 @@ impl Entries {
 
     /// Ends the open entry without a record.
     pub(super) fn finish(&mut self) -> Result<(), &'static str> {
-        self.close_entry().map_or(Ok(()), |_| {
-            Err("the record of the events before it is missing")
-        })
+        if let Some((index, envelope)) = self.close_entry()
+            && self.record_of(index, &envelope).is_some()
+        {
+            return Err("the record of the events before it is missing");
+        }
+        Ok(())
     }
 
     /// The host that announced a key.
@@ -138,7 +144,7 @@ impl Entries {
         self.keys.get(key).map(|host| host.get())
     }
 
-    fn close_entry(&mut self) -> Option<Record> {
+    fn close_entry(&mut self) -> Option<(LogIndex, Envelope)> {
         let (index, mut envelope) = self.open_entry.take()?;
         rewrite_entry(
             envelope
@@ -149,7 +155,11 @@ impl Entries {
         );
         self.last_closed_index = index;
         self.values.record_entry(index, &envelope);
-        Record::of(index, &envelope, &self.values, &HostsView::default())
+        Some((index, envelope))
+    }
+
+    fn record_of(&self, index: LogIndex, envelope: &Envelope) -> Option<Record> {
+        Record::of(index, envelope, &self.values, &HostsView::default())
     }
 }
 
