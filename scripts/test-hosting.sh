@@ -32,6 +32,9 @@ needs() {
 telephone() {
     PALISADE_STORE=$1 "${@:2}" "$PALISADE_TESTS" servers::telephone:: --nocapture 2>&1 | tee "$TMPDIR/test.log" || return 1
     grep -q '^test result: ok. [1-9]' "$TMPDIR/test.log" || return 1
+    PALISADE_STORE=$1 "${@:2}" "$PALISADE_TESTS" --ignored --nocapture telephone::the_phone_rings lost::a_site_of_one_host 2>&1 |
+        tee -a "$TMPDIR/test.log" || return 1
+    grep '^test result:' "$TMPDIR/test.log" | tail -n 1 | grep -q 'ok. 2 passed' || return 1
     ! grep '^NOT RUN' "$TMPDIR/test.log" || return $not_run
 }
 

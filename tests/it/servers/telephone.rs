@@ -281,6 +281,7 @@ fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
 
 /// Runs a subset of `make test-month`.
 #[test]
+#[ignore = "repeats a copy and a failover with real phones: make test-hosting"]
 fn the_phone_rings_after_each_operation_and_every_voicemail_is_found() {
     if may_make_namespaces("the_phone_rings_after_each_operation_and_every_voicemail_is_found") {
         let folder = env::temp_dir();

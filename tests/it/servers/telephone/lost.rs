@@ -39,6 +39,7 @@ fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut CustomerWorkload, line: &st
 }
 
 #[test]
+#[ignore = "repeats a takeover by a site with the reference guest: make test-sites"]
 fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
     with_customer(
         "a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost",
