@@ -79,6 +79,14 @@ impl Default for Saving {
     }
 }
 
+impl Saving {
+    /// The chapters of a snapshot do not wait for the pause after the previous check, since the
+    /// host cannot show their time without them.
+    fn is_mend_due(&self, now: Now) -> bool {
+        self.mend.is_due(now) || (self.has_more_chapters && self.mend != NextRun::Ordered)
+    }
+}
+
 impl Node {
     /// Whether all chapters are known to be complete on this host.
     pub fn has_whole_log(&self) -> bool {
@@ -144,7 +152,7 @@ impl Node {
             self.saving.save = NextRun::Ordered;
             outputs.push(Output::Housekeeping(Housekeeping::Save(order)));
         }
-        if self.saving.mend.is_due(now) && !self.has_whole_log() {
+        if self.saving.is_mend_due(now) && !self.has_whole_log() {
             let has_more = std::mem::take(&mut self.saving.has_more_chapters);
             self.saving.mend = NextRun::Ordered;
             let lacking = self.saving.lacking.take();

@@ -226,6 +226,9 @@ fn with_a_returned_host() -> Cluster {
     wait_until("every host has the fifth chapter", || {
         (0..3).all(|host| chapter_dir(&cluster, host, 5).join("seal").exists())
     });
+    wait_until("the host has the files of the older chapters too", || {
+        (1..=5).all(|number| chapter_dir(&cluster, 2, number).join("files").exists())
+    });
     cluster.wait_for_one_state();
     cluster
 }

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{anyhow, bail};
-use log_format::chapter::{self, ChapterError, Part};
+use log_format::chapter::{self, ChapterDamage, ChapterError, Part};
 use log_format::disk::Disk;
 use log_format::event::{ChapterEvent, Event};
 use log_format::history::History;
@@ -27,7 +27,7 @@ use log_format::state::{self, Header, Reader, SavedError};
 use log_format::verify;
 use log_format::wal::WalReader;
 
-use super::fetch::{self, RepairSource};
+use super::fetch::{self, FetchError, RepairSource};
 use crate::state::DataPlace;
 
 /// The maximum number of repairs at one start. That is more chapters than a log gets in a lifetime.
@@ -37,18 +37,24 @@ const MAX_REPAIRS: u32 = 1_000_000;
 /// and the previous state usually lies in these chapters.
 const CHAPTERS_BEFORE_STATE: u64 = 7;
 
-/// The first chapter that a host needs if it starts from the saved state of this one.
-pub(super) fn first_needed(state: ChapterNumber) -> ChapterNumber {
-    ChapterNumber::new(state.get().saturating_sub(CHAPTERS_BEFORE_STATE))
-}
+/// How many of the newest chapters a new host fetches before the states of the past. Users ask for
+/// recent history first, and the mails that wait have their causes there.
+const URGENT_CHAPTERS: usize = 8;
 
 /// The first chapter that the host checks at its start, if the log is committed up to `commit`.
+/// Chapters that its saved state covers and that it has yet to fetch do not hold up the start.
 pub fn first_checked<D: Disk>(place: DataPlace<'_, D>, commit: LogIndex) -> ChapterNumber {
+    let (disk, data) = place;
     let fits = |header: &Header| !header.name.is_past && header.last <= commit;
-    let newest = crate::state::headers(place).into_iter().rfind(fits);
-    newest
-        .map(|header| first_needed(header.name.chapter))
-        .unwrap_or_default()
+    let Some(newest) = crate::state::headers(place).into_iter().rfind(fits) else {
+        return ChapterNumber::default();
+    };
+    let saved = newest.name.chapter.get();
+    let oldest = saved.saturating_sub(CHAPTERS_BEFORE_STATE);
+    let is_awaited =
+        |number: &ChapterNumber| chapter::has_only_seal(disk, data, *number).unwrap_or_default();
+    let awaited = (oldest..=saved).map(ChapterNumber::new).rfind(is_awaited);
+    awaited.map_or(ChapterNumber::new(oldest), next)
 }
 
 /// The result of a check in the background.
@@ -73,6 +79,14 @@ struct Damaged {
     seal: Option<Seal>,
     parts: Vec<Part>,
     why: ChapterError,
+}
+
+/// A chapter of a running host whose files are damaged, or have yet to be fetched.
+struct Incomplete<'a> {
+    seal: &'a Seal,
+    /// The previous chapter's seal.
+    before: Option<&'a Seal>,
+    damage: ChapterDamage,
 }
 
 /// Whether the error concerns the chapter's list of checksums. A file with a wrong checksum is
@@ -176,7 +190,11 @@ fn mend_all<D: Disk>(
                 && chapter::rebuild_sidecar(disk, data, seal, before)?;
             mended.has_changed |= is_list_rebuilt;
             if !is_list_rebuilt {
-                damaged.push((seal, before, damage));
+                damaged.push(Incomplete {
+                    seal,
+                    before,
+                    damage,
+                });
             }
         }
     }
@@ -188,24 +206,47 @@ fn mend_all<D: Disk>(
     while !damaged.is_empty()
         && let Some(mut repair_source) = others.next()
     {
+        let count_before = damaged.len();
+        let mut urgent = damaged.split_off(count_before.saturating_sub(URGENT_CHAPTERS));
+        fetch_newest_first((disk, data), &mut *repair_source, &mut urgent);
         fetch::fetch_past_states(history, &mut *repair_source);
-        let before = damaged.len();
-        damaged.retain(|(seal, before, damage)| {
-            let fetched = damage.parts.iter().try_for_each(|part| {
-                fetch::fetch_part(disk, data, &mut *repair_source, seal, *part)
-            });
-            fetched.is_err() || chapter::install(disk, data, seal, *before).is_err()
-        });
-        mended.has_changed |= damaged.len() < before;
+        fetch_newest_first((disk, data), &mut *repair_source, &mut damaged);
+        damaged.append(&mut urgent);
+        mended.has_changed |= damaged.len() < count_before;
     }
-    mended.lacking = Some(damaged.iter().map(|(seal, ..)| seal.chapter).collect());
-    damaged.first().map_or(Ok(()), |(_, _, damage)| {
+    mended.lacking = Some(damaged.iter().map(|each| each.seal.chapter).collect());
+    damaged.first().map_or(Ok(()), |Incomplete { damage, .. }| {
         Err(anyhow!(
             "{}, and no other host that answers has it; {} old chapters of the log are not whole on this host",
             damage.why,
             damaged.len()
         ))
     })
+}
+
+/// Fetches what these chapters lack. Those that this host could not give stay in the list.
+fn fetch_newest_first<D: Disk>(
+    place: DataPlace<'_, D>,
+    repair_source: &mut dyn RepairSource,
+    chapters: &mut Vec<Incomplete<'_>>,
+) {
+    chapters.reverse();
+    chapters.retain(|incomplete| incomplete.fetch(place, repair_source).is_err());
+    chapters.reverse();
+}
+
+impl Incomplete<'_> {
+    fn fetch<D: Disk>(
+        &self,
+        place: DataPlace<'_, D>,
+        repair_source: &mut dyn RepairSource,
+    ) -> Result<(), FetchError> {
+        let (disk, data) = place;
+        for part in &self.damage.parts {
+            fetch::fetch_part(disk, data, repair_source, self.seal, *part)?;
+        }
+        Ok(chapter::install(disk, data, self.seal, self.before)?)
+    }
 }
 
 impl<D: Disk> Repair<'_, D> {

@@ -1,6 +1,6 @@
 //! Fetches the data that a snapshot refers to, in steps: the newest saved state, the seals of the
-//! chapters before it, and the chapters from there on. The files of the older chapters follow in
-//! the background.
+//! chapters that it covers, and the chapters after it. The files of the covered chapters follow in
+//! the background, so that a new host does not wait for them.
 
 use anyhow::ensure;
 use log_format::chapter::{self, ChapterReader, Split};
@@ -14,7 +14,6 @@ use projections::projection::Folded;
 
 use super::{RepairSource, states};
 use crate::Input;
-use crate::seal::repair::first_needed;
 
 /// A request to fetch the chapters of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +35,7 @@ pub struct FetchOrder {
 pub struct Fetcher {
     /// The hosts that were asked for a state.
     asked: Vec<HostId>,
-    state: Option<(ChapterNumber, Box<Folded>)>,
+    state: Option<Box<Folded>>,
     seals: Vec<Seal>,
 }
 
@@ -53,13 +52,10 @@ impl Fetcher {
             self.asked.push(repair_source.host());
             self.state = newest_state(history, order, repair_source);
         }
+        let covered = self.state.as_ref().map(|state| state.applied());
         if let Some(hash) = order.seals.get(self.seals.len()) {
-            let needed = self
-                .state
-                .as_ref()
-                .map(|(chapter, _)| first_needed(*chapter))
-                .unwrap_or_default();
-            let may_wait = |seal: &Seal| seal.chapter < needed && order.last < seal.first.index;
+            let is_covered = |seal: &Seal| covered.is_some_and(|upto| seal.last.index <= upto);
+            let may_wait = |seal: &Seal| is_covered(seal) && order.last < seal.first.index;
             self.seals.push(super::fetch_chapter(
                 history.disk_and_data_dir(),
                 repair_source,
@@ -69,10 +65,7 @@ impl Fetcher {
             )?);
             return Ok(None);
         }
-        let folded = self
-            .state
-            .as_ref()
-            .map_or(order.applied, |(_, state)| state.applied());
+        let folded = covered.unwrap_or(order.applied);
         for seal in self.seals.iter().filter(|seal| folded < seal.last.index) {
             let is_foldable = !lacks_events(history, seal, folded)?;
             ensure!(
@@ -82,7 +75,7 @@ impl Fetcher {
             );
         }
         let seals = std::mem::take(&mut self.seals);
-        let state = self.state.take().map(|(_, state)| state);
+        let state = self.state.take();
         Ok(Some(Input::Fetched {
             index: order.at.index,
             seals,
@@ -96,7 +89,7 @@ fn newest_state<D: Disk>(
     history: &History<D>,
     order: &FetchOrder,
     repair_source: &mut dyn RepairSource,
-) -> Option<(ChapterNumber, Box<Folded>)> {
+) -> Option<Box<Folded>> {
     let seal_of = |repair_source: &mut dyn RepairSource, chapter: ChapterNumber| {
         let hash = order
             .seals
@@ -118,7 +111,7 @@ fn newest_state<D: Disk>(
                 .filter(|last| order.applied < *last)?;
             let (_, state) =
                 states::state(history, repair_source, name, &|header| header.last == last).ok()?;
-            Some((name.chapter, Box::new(state)))
+            Some(Box::new(state))
         })
 }
 

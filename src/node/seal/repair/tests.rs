@@ -3,8 +3,10 @@
     reason = "damages files behind the log's back"
 )]
 
+use std::cell::RefCell;
 use std::fs;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use consensus::rt::bulk::{BulkError, FilePart};
@@ -16,15 +18,17 @@ use log_format::history::History;
 use log_format::ids::{
     ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, Salt, Term,
 };
+use log_format::state::Name;
 use log_format::time::Timestamp;
 use log_format::wal::{
     Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity,
     WalOptions, WalSetup,
 };
+use projections::projection::Folded;
 
 use super::*;
-use crate::SealOrder;
-use crate::seal::fetch::read_file_part;
+use crate::seal::fetch::{FetchOrder, Fetcher, read_file_part};
+use crate::{Input, SealOrder};
 
 const HOST: HostId = HostId::new(1);
 const CLUSTER: ClusterId = ClusterId::new([7; 16]);
@@ -62,6 +66,83 @@ impl RepairSource for Folder {
         let max_bytes = if name.ends_with(".zst") { 50 } else { 1 << 20 };
         read_file_part(&StdDisk, &self.0, chapter, name, offset, max_bytes).map_err(refused)
     }
+}
+
+/// Another host that notes each chapter whose entries it is asked for.
+#[derive(Clone)]
+struct Watched {
+    data: PathBuf,
+    asked: Rc<RefCell<Vec<u64>>>,
+}
+
+impl RepairSources for Watched {
+    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
+        let repair_source: Box<dyn RepairSource> = Box::new(self.clone());
+        Box::new(std::iter::once(repair_source))
+    }
+}
+
+impl RepairSource for Watched {
+    fn host(&self) -> HostId {
+        HOST
+    }
+
+    fn file(
+        &mut self,
+        chapter: ChapterNumber,
+        name: &str,
+        offset: u64,
+    ) -> Result<FilePart, BulkError> {
+        if name == Part::Entries.file_name() && offset == 0 {
+            self.asked.borrow_mut().push(chapter.get());
+        }
+        Folder(self.data.clone()).file(chapter, name, offset)
+    }
+}
+
+#[test]
+fn a_new_host_waits_only_for_the_chapters_after_the_saved_state_at_any_age() {
+    for age in [2, 13] {
+        let old = Host::aged(&format!("old-{age}"), age);
+        old.save_state(age - 1);
+        let mut source = old.watched();
+        let mut new = Host::empty(&format!("new-{age}"));
+        new.join(&old, &mut source);
+        assert_eq!(source.asked.take(), [age]);
+
+        let (mended, result) = mend(&new.history(), None, &mut source);
+        result.unwrap();
+        assert_eq!(mended.lacking, Some(Vec::new()));
+        assert_eq!(source.asked.take(), Vec::from_iter((1..age).rev()));
+        for seal in new.history().seals().unwrap() {
+            chapter::verify(&StdDisk, &new.data, &seal).unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_new_host_starts_alone_before_it_has_the_old_chapters_and_does_not_read_them_as_empty() {
+    let old = Host::aged("alone-old", 12);
+    old.save_state(12);
+    let mut new = Host::empty("alone-new");
+    new.join(&old, &mut old.watched());
+    let place = (&StdDisk, new.data.as_path());
+    let commit = LogIndex::new(old.last);
+    let no_host = &mut Others(Vec::new());
+    repair(
+        place,
+        &new.wal.reader(),
+        first_checked(place, commit),
+        no_host,
+    )
+    .unwrap();
+    assert!(new.history().entries(commit, commit.next(), 1).is_err());
+    let (mended, _) = mend(&new.history(), None, no_host);
+    let all = Vec::from_iter((1..=12).map(ChapterNumber::new));
+    assert_eq!(mended.lacking, Some(all));
+
+    mend(&new.history(), None, &mut old.watched()).1.unwrap();
+    assert_eq!(first_checked(place, commit), ChapterNumber::new(5));
 }
 
 #[test]
@@ -191,7 +272,6 @@ fn a_chapter_whose_entries_are_in_the_log_is_sealed_again() {
     );
 }
 
-/// A host with three chapters, whose log begins after them.
 struct Host {
     data: PathBuf,
     wal: Wal<StdDisk>,
@@ -199,7 +279,7 @@ struct Host {
 }
 
 impl Host {
-    fn new(name: &str) -> Self {
+    fn empty(name: &str) -> Self {
         let data =
             std::env::temp_dir().join(format!("palisade-mend-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&data); // It is mostly not there.
@@ -210,7 +290,24 @@ impl Host {
             ConfState::new([HOST], []),
         )
         .unwrap();
-        let mut host = Self { data, wal, last: 0 };
+        Self { data, wal, last: 0 }
+    }
+
+    /// A host with so many chapters, and no entry after them.
+    fn aged(name: &str, chapters: u64) -> Self {
+        let mut host = Self::empty(name);
+        for chapter in 1..=chapters {
+            for _ in 0..ENTRIES_PER_CHAPTER {
+                host.append(Event::Host(HostEvent::Active(HostActive { host: HOST })));
+            }
+            host.seal(chapter);
+        }
+        host
+    }
+
+    /// A host with three chapters, whose log begins after them.
+    fn new(name: &str) -> Self {
+        let mut host = Self::empty(name);
         for _ in 0..3 * ENTRIES_PER_CHAPTER {
             host.append(Event::Host(HostEvent::Active(HostActive { host: HOST })));
         }
@@ -274,8 +371,60 @@ impl Host {
         self.last += 1;
     }
 
+    fn history(&self) -> History<StdDisk> {
+        History::new(Arc::new(StdDisk), &self.data, self.wal.reader())
+    }
+
+    fn watched(&self) -> Watched {
+        Watched {
+            data: self.data.clone(),
+            asked: Rc::default(),
+        }
+    }
+
+    fn save_state(&self, chapter: u64) {
+        let history = self.history();
+        let last = LogIndex::new(chapter * ENTRIES_PER_CHAPTER);
+        let mut folded = Folded::default();
+        crate::state::fold(&history, &mut folded, last, &mut |_| {}).unwrap();
+        let name = Name {
+            chapter: ChapterNumber::new(chapter),
+            is_past: false,
+        };
+        crate::state::write(&history, &folded, name, last).unwrap();
+    }
+
+    /// Fetches the snapshot of all chapters of `old`, and lets the log begin after it.
+    fn join(&mut self, old: &Self, source: &mut Watched) {
+        let seals = old.history().seals().unwrap();
+        let newest = seals.last().unwrap();
+        let order = FetchOrder {
+            from: HOST,
+            at: newest.last,
+            seals: seals.iter().map(Seal::hash).collect(),
+            applied: LogIndex::default(),
+            last: LogIndex::default(),
+        };
+        let history = self.history();
+        let mut fetcher = Fetcher::default();
+        let mut steps = std::iter::repeat_with(|| fetcher.step(&history, &order, source).unwrap());
+        let fetched = steps.find_map(|answer| answer);
+        assert!(matches!(
+            fetched,
+            Some(Input::Fetched { state: Some(_), .. })
+        ));
+        let hard_state = HardState {
+            term: newest.last.term,
+            vote: None,
+            commit: newest.last.index,
+        };
+        self.wal
+            .reset(newest.last, &newest.members, hard_state)
+            .unwrap();
+    }
+
     fn seal(&mut self, chapter: u64) -> Seal {
-        let history = History::new(Arc::new(StdDisk), &self.data, self.wal.reader());
+        let history = self.history();
         let order = SealOrder {
             chapter: ChapterNumber::new(chapter),
             first: LogIndex::new((chapter - 1) * ENTRIES_PER_CHAPTER + 1),
