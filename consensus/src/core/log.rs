@@ -28,6 +28,10 @@ const ENTRY_OVERHEAD: usize = 128;
 /// which it came, and a quiet cluster would fill the byte limit with entries that are never read
 /// again.
 const MAX_TAIL_ENTRIES: usize = 8_192;
+/// The maximum number of sealed entries that a new host gets through raft. Beyond that it gets the
+/// snapshot, even if the log still has its first entry, as that of a small cluster does for months.
+/// Otherwise each day would add to what a new host must fold before it is of use.
+pub(super) const MAX_ENTRIES_FOR_NEW_HOST: u64 = 1_000;
 
 /// The durable part of the log. Reads may block on the disk. They never return a half-written
 /// batch.
@@ -80,7 +84,7 @@ pub(super) struct Log {
     initial: RaftState,
     /// The position before the first entry.
     base: LogPosition,
-    /// The snapshot for followers that need an entry at or before the base.
+    /// The snapshot for followers that need an entry at or before the base, and for new hosts.
     snapshot: Option<SnapshotPoint>,
     /// Index of the first entry of the tail; one past the end of the log while the tail is empty.
     start: u64,
@@ -235,6 +239,13 @@ impl Log {
             .cloned()
     }
 
+    /// Whether the snapshot covers too many entries to send them to a new host one by one.
+    fn has_long_snapshot(&self) -> bool {
+        self.snapshot
+            .as_ref()
+            .is_some_and(|point| MAX_ENTRIES_FOR_NEW_HOST < point.at.index.get())
+    }
+
     fn end(&self) -> u64 {
         self.start + self.tail.len() as u64
     }
@@ -250,9 +261,12 @@ impl Storage for Log {
         low: u64,
         high: u64,
         max_size: impl Into<Option<u64>>,
-        _context: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
-        if low <= self.base.index.get() {
+        // Raft allows an asynchronous read only of entries that it sends to a follower. If those
+        // are refused as compacted, it sends the snapshot.
+        let is_for_new_host = context.can_async() && low == 1;
+        if low <= self.base.index.get() || (is_for_new_host && self.has_long_snapshot()) {
             return Err(raft::Error::Store(StorageError::Compacted));
         }
         if self.end() < high {

@@ -1,6 +1,7 @@
 //! Logs without their first entries, and hosts that need these entries.
 
 use super::*;
+use crate::core::log::MAX_ENTRIES_FOR_NEW_HOST;
 
 /// Hosts 1 and 2 have ten entries and a log that begins after them. Host 3 has missed all of them.
 fn with_one_left_behind() -> Cluster {
@@ -219,6 +220,38 @@ fn a_new_host_gets_chapters_that_do_not_list_it() {
     cluster.ticks(6);
     cluster.crash(host(4), 1);
     assert_eq!(cluster.status(host(4)).voters, [1, 2, 3, 4].map(host));
+}
+
+/// Host 4 joins a cluster that has sealed so many commands, and whose log still has all of them.
+fn joined_after(commands: u64) -> Cluster {
+    let mut cluster = Cluster::led_by_first(3);
+    for _ in 0..commands {
+        commit_entries(&mut cluster, 1);
+    }
+    cluster.retire(host(1), index(0));
+    cluster.add(host(4), &ConfState::new([1, 2, 3].map(host), []));
+    change_membership(&mut cluster, Change::AddLearner(host(4)));
+    cluster.ticks(6);
+    cluster
+}
+
+#[test]
+fn a_new_host_gets_the_snapshot_of_a_long_log_that_still_has_its_first_entry() {
+    let mut cluster = joined_after(MAX_ENTRIES_FOR_NEW_HOST);
+    let sealed = index(MAX_ENTRIES_FOR_NEW_HOST + 1);
+    assert_eq!(fetches(&cluster, 4), [(host(1), sealed)]);
+    assert_eq!(cluster.status(host(4)).last, index(0), "no entry was sent");
+    cluster.complete_fetch(host(4));
+    cluster.ticks(6);
+    assert_eq!(installed_snapshots(&cluster, 4), [sealed]);
+    assert_eq!(cluster.status(host(4)).commit, sealed.next());
+}
+
+#[test]
+fn a_new_host_gets_the_entries_of_a_short_log() {
+    let cluster = joined_after(10);
+    assert_eq!(fetches(&cluster, 4), []);
+    assert_eq!(cluster.committed_data(host(4)).len(), 10);
 }
 
 #[test]
