@@ -9,6 +9,8 @@
 //! A doc comment is the description in the OpenAPI document: run `make openapi` after a change.
 
 #[macro_use]
+mod options;
+#[macro_use]
 mod words;
 
 pub mod access;

@@ -132,6 +132,10 @@ impl Visit<'_> for StoredNames {
             && let Ok(declaration) = call.parse_body::<syn::ItemEnum>()
         {
             self.visit_item_enum(&declaration);
+        } else if name == "with_options"
+            && let Ok(declarations) = call.parse_body::<syn::File>()
+        {
+            self.visit_file(&declarations);
         } else if LOG_MACROS.iter().any(|level| name == level) {
             let fields = log_fields(call.tokens.clone());
             self.lines

@@ -1,6 +1,6 @@
 //! The options of `server add` and `server set` that protect a server's neighbours.
 
-use api_types::compute::{PatchServer, Server};
+use api_types::compute::{Server, ServerOptions};
 use clap::Args;
 use engine_protocol::format_bytes;
 use log_format::event::AllowedAddress;
@@ -52,9 +52,9 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    /// The request for the given limits. `allowed` is the server's whole new list, if it changes.
-    pub(super) fn to_request(&self, allowed: Option<Vec<String>>) -> PatchServer {
-        PatchServer {
+    /// The options for the given limits. `allowed` is the server's whole new list, if it changes.
+    pub(super) fn to_options(&self, allowed: Option<Vec<String>>) -> ServerOptions {
+        ServerOptions {
             disk_bytes: self.disk,
             processes: self.processes,
             swap_bytes: self.swap.map(|Amount(swap)| swap),
@@ -62,7 +62,7 @@ impl Limits {
             bandwidth_mbps: self.bandwidth_mbps,
             address_filter: parse_word(&self.address_filter),
             allowed_addresses: allowed,
-            ..PatchServer::default()
+            ..ServerOptions::default()
         }
     }
 

@@ -2,7 +2,7 @@
 //! `server copy` and `server backup`.
 
 use api_types::compute::{
-    Fence, PatchServer, RunsStarted, Server, ServerSurvival, SurvivalFate, format_seconds,
+    Fence, RunsStarted, Server, ServerOptions, ServerSurvival, SurvivalFate, format_seconds,
 };
 use clap::Args;
 
@@ -43,7 +43,7 @@ pub(super) struct Safety {
 }
 
 impl Safety {
-    pub(super) fn add_to(&self, form: PatchServer) -> PatchServer {
+    pub(super) fn add_to(&self, options: ServerOptions) -> ServerOptions {
         let names = |option: &Option<Vec<String>>| {
             let trimmed = option.as_ref()?.iter().map(|name| name.trim());
             Some(
@@ -53,13 +53,13 @@ impl Safety {
                     .collect(),
             )
         };
-        PatchServer {
+        ServerOptions {
             copy_every: self.copy_every.clone(),
             failover: parse_word(&self.failover),
             backup: self.backup.clone(),
             apart_from: names(&self.apart_from),
             together_with: names(&self.together_with),
-            ..form
+            ..options
         }
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use api_types::compute::{
     PatchServer, PostServer, PostServerClone, PutServerMac, PutServerRootPassword, Server,
-    ServerCreated, ServerProtection, ServerWithUsage, Task,
+    ServerCreated, ServerOptions, ServerProtection, ServerWithUsage, Task,
 };
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
@@ -585,13 +585,20 @@ impl Create {
             .iter()
             .map(|file| read_ssh_keys(file))
             .collect::<Result<_, _>>()?;
-        let settings = self.checks.add_to(
-            self.limits.to_request(
-                self.limits
-                    .updated_allowed_addresses(|| Ok(Vec::new()), &[])?,
-            ),
-        );
-        let settings = self.safety.add_to(settings);
+        let allowed = self
+            .limits
+            .updated_allowed_addresses(|| Ok(Vec::new()), &[])?;
+        let options = ServerOptions {
+            memory_bytes: self.memory,
+            cpus: self.cpus.map(Cpus::to_decimal),
+            grace_seconds: self.grace,
+            priority: self.priority,
+            firmware: parse_word(&self.firmware),
+            cpu_model: self.cpu_model.clone(),
+            time_zone: self.time_zone.clone(),
+            ..self.limits.to_options(allowed)
+        };
+        let options = self.safety.add_to(self.checks.add_to(options));
         Ok(PostServer {
             name: self.target.server.name.clone(),
             template: self.template.clone(),
@@ -609,9 +616,6 @@ impl Create {
                 .map(read_user_data)
                 .transpose()?
                 .unwrap_or_default(),
-            firmware: parse_word(&self.firmware),
-            cpu_model: self.cpu_model.clone(),
-            time_zone: self.time_zone.clone(),
             root_password: self
                 .root_password_stdin
                 .then(secret::read_password)
@@ -619,30 +623,13 @@ impl Create {
             network: self.nic.network.clone(),
             address: self.nic.address.clone(),
             mac: self.nic.mac.clone(),
-            memory_bytes: self.memory,
-            cpus: self.cpus.map(Cpus::to_decimal),
-            grace_seconds: self.grace,
-            priority: self.priority,
             host: self.on.clone(),
             pool: self.pool.clone(),
             customer: self.customer.clone(),
             engine: parse_word(&self.engine),
             allow_emulation: self.allow_emulation,
             start: Some(!self.no_start),
-            disk_bytes: settings.disk_bytes,
-            processes: settings.processes,
-            swap_bytes: settings.swap_bytes,
-            io_mbps: settings.io_mbps,
-            bandwidth_mbps: settings.bandwidth_mbps,
-            address_filter: settings.address_filter,
-            allowed_addresses: settings.allowed_addresses,
-            check: settings.check,
-            restart_when_silent: settings.restart_when_silent,
-            copy_every: settings.copy_every,
-            failover: settings.failover,
-            backup: settings.backup,
-            apart_from: settings.apart_from,
-            together_with: settings.together_with,
+            ..PostServer::from(options)
         })
     }
 }
@@ -818,12 +805,19 @@ fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
         &changes.disallow_address,
     )?;
     let changes_rules = !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some();
-    Ok(PatchServer {
-        customer: changes.customer.clone(),
+    let options = ServerOptions {
         memory_bytes: changes.memory,
         cpus: changes.cpus.map(Cpus::to_decimal),
         grace_seconds: changes.grace,
         priority: changes.priority,
+        firmware: parse_word(&changes.firmware),
+        cpu_model: changes.cpu_model.clone(),
+        time_zone: changes.time_zone.clone(),
+        ..limits.to_options(allowed)
+    };
+    let options = safety.add_to(checks.add_to(options));
+    Ok(PatchServer {
+        customer: changes.customer.clone(),
         trunks: parse_word(&changes.trunks),
         home_country: changes.home_country.clone(),
         always_call: changes.always_call.as_deref().map(super::calls::split_list),
@@ -831,12 +825,9 @@ fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
             .trunk_prefix
             .as_deref()
             .map(super::calls::split_list),
-        firmware: parse_word(&changes.firmware),
-        cpu_model: changes.cpu_model.clone(),
-        time_zone: changes.time_zone.clone(),
         exclude_from_backup: parse_word(&changes.exclude_from_backup),
         protection: changes_rules.then(|| changes.updated_protection(present)),
-        ..safety.add_to(checks.add_to(limits.to_request(allowed)))
+        ..PatchServer::from(options)
     })
 }
 

@@ -2,7 +2,7 @@
 //! `server phones`.
 
 use api_types::compute::{
-    FailingAccount, PatchServer, Phone, PhoneList, Server, Service, Trunks, WantedState,
+    FailingAccount, Phone, PhoneList, Server, ServerOptions, Service, Trunks, WantedState,
     format_seconds,
 };
 use clap::Args;
@@ -96,11 +96,11 @@ pub(super) struct Checks {
 }
 
 impl Checks {
-    pub(super) fn add_to(&self, form: PatchServer) -> PatchServer {
-        PatchServer {
+    pub(super) fn add_to(&self, options: ServerOptions) -> ServerOptions {
+        ServerOptions {
             check: self.check.as_ref().map(ToString::to_string),
             restart_when_silent: is_on(&self.restart_when_silent),
-            ..form
+            ..options
         }
     }
 }

@@ -12,143 +12,117 @@ use super::{find_server, parse_choice};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 
-/// The members that the requests for a new server and for a change have in common.
-pub(super) struct RawOptions {
-    pub(super) cpus: Option<f64>,
-    pub(super) time_zone: Option<String>,
-    pub(super) disk_bytes: Option<u64>,
-    pub(super) processes: Option<u32>,
-    pub(super) swap_bytes: Option<Option<u64>>,
-    pub(super) io_mbps: Option<u32>,
-    pub(super) bandwidth_mbps: Option<u32>,
-    pub(super) address_filter: Option<dto::AddressFilter>,
-    pub(super) allowed_addresses: Option<Vec<String>>,
-    pub(super) check: Option<String>,
-    pub(super) restart_when_silent: Option<bool>,
-    pub(super) priority: Option<u32>,
-    pub(super) firmware: Option<Firmware>,
-    pub(super) cpu_model: Option<String>,
+/// The options that say how a server runs.
+pub(super) fn parse_options(form: dto::ServerOptions) -> Result<Vec<ServerOption>, ApiError> {
+    let filter = |input: dto::AddressFilter| {
+        parse_choice(
+            "address_filter",
+            input.as_str(),
+            &AddressFilter::ALL,
+            AddressFilter::name,
+        )
+    };
+    let allowed = |input: Vec<String>| -> Result<_, ApiError> {
+        Ok(AllowedAddresses(
+            input
+                .iter()
+                .map(|address| parse_allowed_address(address))
+                .collect::<Result<_, _>>()?,
+        ))
+    };
+    let firmware = |input: Firmware| {
+        parse_choice("firmware", input.as_str(), &[false, true], |is_uefi| {
+            if is_uefi { "uefi" } else { "bios" }
+        })
+    };
+    let models = [CpuModel::Host, CpuModel::V2, CpuModel::V3, CpuModel::Qemu64];
+    let model = |input: String| parse_choice("cpu_model", &input, &models, CpuModel::name);
+    let options = [
+        form.cpus
+            .map(parse_cpus)
+            .transpose()?
+            .map(ServerOption::Cpus),
+        form.time_zone.map(ServerOption::TimeZone),
+        form.disk_bytes.map(ServerOption::Disk),
+        form.processes.map(ServerOption::Processes),
+        form.swap_bytes.map(Swap).map(ServerOption::Swap),
+        form.io_mbps.map(ServerOption::Io),
+        form.bandwidth_mbps.map(ServerOption::Bandwidth),
+        form.address_filter
+            .map(filter)
+            .transpose()?
+            .map(ServerOption::AddressFilter),
+        form.allowed_addresses
+            .map(allowed)
+            .transpose()?
+            .map(ServerOption::AllowedAddresses),
+        form.check
+            .as_deref()
+            .map(parse_check)
+            .transpose()?
+            .map(ServerOption::Check),
+        form.restart_when_silent
+            .map(ServerOption::RestartWhenSilent),
+        form.priority.map(ServerOption::Priority),
+        form.firmware
+            .map(firmware)
+            .transpose()?
+            .map(ServerOption::Uefi),
+        form.cpu_model
+            .map(model)
+            .transpose()?
+            .map(ServerOption::CpuModel),
+    ];
+    Ok(options.into_iter().flatten().collect())
 }
 
-impl RawOptions {
-    pub(super) fn parse(self) -> Result<Vec<ServerOption>, ApiError> {
-        let filter = |input: dto::AddressFilter| {
-            parse_choice(
-                "address_filter",
-                input.as_str(),
-                &AddressFilter::ALL,
-                AddressFilter::name,
+/// The options that say how a server is copied, taken over and placed.
+pub(super) fn parse_safety(
+    call: &Call,
+    form: dto::ServerOptions,
+) -> Result<Vec<ServerOption>, ApiError> {
+    let views = call.app.ports.reads.views();
+    let rights = call.rights()?;
+    let others = |field, names: Option<Vec<String>>| {
+        let advice = |input: &str| {
+            RefusalText::advised(
+                format!("{} is no virtual server", quoted(input)),
+                "`palisade server list` shows them",
             )
         };
-        let allowed = |input: Vec<String>| -> Result<_, ApiError> {
-            Ok(AllowedAddresses(
-                input
-                    .iter()
-                    .map(|address| parse_allowed_address(address))
-                    .collect::<Result<_, _>>()?,
-            ))
-        };
-        let firmware = |input: Firmware| {
-            parse_choice("firmware", input.as_str(), &[false, true], |is_uefi| {
-                if is_uefi { "uefi" } else { "bios" }
-            })
-        };
-        let models = [CpuModel::Host, CpuModel::V2, CpuModel::V3, CpuModel::Qemu64];
-        let model = |input: String| parse_choice("cpu_model", &input, &models, CpuModel::name);
-        let options = [
-            self.cpus
-                .map(parse_cpus)
-                .transpose()?
-                .map(ServerOption::Cpus),
-            self.time_zone.map(ServerOption::TimeZone),
-            self.disk_bytes.map(ServerOption::Disk),
-            self.processes.map(ServerOption::Processes),
-            self.swap_bytes.map(Swap).map(ServerOption::Swap),
-            self.io_mbps.map(ServerOption::Io),
-            self.bandwidth_mbps.map(ServerOption::Bandwidth),
-            self.address_filter
-                .map(filter)
-                .transpose()?
-                .map(ServerOption::AddressFilter),
-            self.allowed_addresses
-                .map(allowed)
-                .transpose()?
-                .map(ServerOption::AllowedAddresses),
-            self.check
-                .as_deref()
-                .map(parse_check)
-                .transpose()?
-                .map(ServerOption::Check),
-            self.restart_when_silent
-                .map(ServerOption::RestartWhenSilent),
-            self.priority.map(ServerOption::Priority),
-            self.firmware
-                .map(firmware)
-                .transpose()?
-                .map(ServerOption::Uefi),
-            self.cpu_model
-                .map(model)
-                .transpose()?
-                .map(ServerOption::CpuModel),
-        ];
-        Ok(options.into_iter().flatten().collect())
-    }
-}
-
-/// The members of both requests that say how a server is copied, taken over and placed.
-pub(super) struct RawSafetyOptions {
-    pub(super) copy_every: Option<String>,
-    pub(super) failover: Option<dto::OwnFailover>,
-    pub(super) backup: Option<String>,
-    pub(super) apart_from: Option<Vec<String>>,
-    pub(super) together_with: Option<Vec<String>>,
-}
-
-impl RawSafetyOptions {
-    pub(super) fn parse(self, call: &Call) -> Result<Vec<ServerOption>, ApiError> {
-        let views = call.app.ports.reads.views();
-        let rights = call.rights()?;
-        let others = |field, names: Option<Vec<String>>| {
-            let advice = |input: &str| {
-                RefusalText::advised(
-                    format!("{} is no virtual server", quoted(input)),
-                    "`palisade server list` shows them",
-                )
-            };
-            let ids = names.iter().flatten().map(|input| {
-                find_server(&views, rights, input)
-                    .map_err(|_| ApiError::invalid_field(field, advice(input)))
-            });
-            ids.collect::<Result<_, _>>()
-                .map(|ids| names.is_some().then_some(OtherServers(ids)))
-        };
-        let failover = |input: dto::OwnFailover| {
-            parse_choice(
-                "failover",
-                input.as_str(),
-                &OwnFailover::ALL,
-                OwnFailover::name,
-            )
-        };
-        let options = [
-            self.copy_every
-                .as_deref()
-                .map(parse_copy_every)
-                .transpose()?
-                .map(ServerOption::CopyEvery),
-            self.failover
-                .map(failover)
-                .transpose()?
-                .map(ServerOption::Failover),
-            self.backup
-                .as_deref()
-                .map(BackupTarget::parse)
-                .map(ServerOption::Backup),
-            others("apart_from", self.apart_from)?.map(ServerOption::ApartFrom),
-            others("together_with", self.together_with)?.map(ServerOption::TogetherWith),
-        ];
-        Ok(options.into_iter().flatten().collect())
-    }
+        let ids = names.iter().flatten().map(|input| {
+            find_server(&views, rights, input)
+                .map_err(|_| ApiError::invalid_field(field, advice(input)))
+        });
+        ids.collect::<Result<_, _>>()
+            .map(|ids| names.is_some().then_some(OtherServers(ids)))
+    };
+    let failover = |input: dto::OwnFailover| {
+        parse_choice(
+            "failover",
+            input.as_str(),
+            &OwnFailover::ALL,
+            OwnFailover::name,
+        )
+    };
+    let options = [
+        form.copy_every
+            .as_deref()
+            .map(parse_copy_every)
+            .transpose()?
+            .map(ServerOption::CopyEvery),
+        form.failover
+            .map(failover)
+            .transpose()?
+            .map(ServerOption::Failover),
+        form.backup
+            .as_deref()
+            .map(BackupTarget::parse)
+            .map(ServerOption::Backup),
+        others("apart_from", form.apart_from)?.map(ServerOption::ApartFrom),
+        others("together_with", form.together_with)?.map(ServerOption::TogetherWith),
+    ];
+    Ok(options.into_iter().flatten().collect())
 }
 
 /// The members of a change that say which numbers a server may call.

@@ -19,7 +19,7 @@ use warp::reply::Response;
 
 use super::idle::{command_for, idle_deadline};
 use super::images::find_source;
-use super::options::{RawOptions, RawSafetyOptions};
+use super::options::{parse_options, parse_safety};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
 use super::{
@@ -198,35 +198,12 @@ async fn parse_source(
 
 async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let form: PostServer = call.json().await?;
+    let given = form.options();
     let engine = form
         .engine
         .or_else(|| form.iso.as_ref().map(|_| dto::EngineKind::Qemu));
     let source = parse_source(&mut call, form.template, form.image, form.iso).await?;
-    let options = RawOptions {
-        cpus: form.cpus,
-        time_zone: form.time_zone,
-        disk_bytes: form.disk_bytes,
-        processes: form.processes,
-        swap_bytes: form.swap_bytes,
-        io_mbps: form.io_mbps,
-        bandwidth_mbps: form.bandwidth_mbps,
-        address_filter: form.address_filter,
-        allowed_addresses: form.allowed_addresses,
-        check: form.check,
-        restart_when_silent: form.restart_when_silent,
-        priority: form.priority,
-        firmware: form.firmware,
-        cpu_model: form.cpu_model,
-    }
-    .parse()?;
-    let safety = RawSafetyOptions {
-        copy_every: form.copy_every,
-        failover: form.failover,
-        backup: form.backup,
-        apart_from: form.apart_from,
-        together_with: form.together_with,
-    };
-    let options = [options, safety.parse(&call)?].concat();
+    let options = [parse_options(given.clone())?, parse_safety(&call, given)?].concat();
     let is_anywhere = form
         .host
         .as_deref()
@@ -375,6 +352,7 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
     let form: PatchServer = call.json().await?;
     refuse_disk_below_data(&mut call, server, form.disk_bytes).await?;
     let trunks = super::options::parse_trunks(&form)?;
+    let given = form.options();
     let change = ServerChange {
         name: form.name,
         memory_bytes: form.memory_bytes,
@@ -383,31 +361,12 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
         rules: form.protection.map(parse_own_rules).transpose()?,
         ..ServerChange::default()
     };
-    let options = RawOptions {
-        cpus: form.cpus,
-        time_zone: form.time_zone,
-        disk_bytes: form.disk_bytes,
-        processes: form.processes,
-        swap_bytes: form.swap_bytes,
-        io_mbps: form.io_mbps,
-        bandwidth_mbps: form.bandwidth_mbps,
-        address_filter: form.address_filter,
-        allowed_addresses: form.allowed_addresses,
-        check: form.check,
-        restart_when_silent: form.restart_when_silent,
-        priority: form.priority,
-        firmware: form.firmware,
-        cpu_model: form.cpu_model,
-    }
-    .parse()?;
-    let safety = RawSafetyOptions {
-        copy_every: form.copy_every,
-        failover: form.failover,
-        backup: form.backup,
-        apart_from: form.apart_from,
-        together_with: form.together_with,
-    };
-    let options = [options, trunks, safety.parse(&call)?].concat();
+    let options = [
+        parse_options(given.clone())?,
+        trunks,
+        parse_safety(&call, given)?,
+    ]
+    .concat();
     let has_settings = change != ServerChange::default() || !options.is_empty();
     let mut changes = Vec::new();
     // The settings come first, so that they can make the server fit the new owner's quota.
