@@ -12,4 +12,5 @@ pub(crate) mod enrolment;
 pub(crate) mod file_sync;
 pub(crate) mod paths;
 pub(crate) mod repair_sources;
+pub(crate) mod request;
 pub(crate) mod temporary_signer;

@@ -6,7 +6,6 @@
 //! voters before its event is submitted. See docs/internals/access.md.
 
 mod cipher;
-mod exchange;
 pub(crate) mod maintenance;
 mod store;
 pub(crate) mod vault;

@@ -47,14 +47,13 @@ use self::rounds::TestActions;
 use self::watch::RequestCapture;
 use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
+use super::peers::request::PeerRequest;
 use super::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use super::sensing::sensor;
 use super::workers::Workers;
 use super::workers::role::tested_devices;
 use crate::exemptions;
 
-/// The prefix that marks another host's request as one about protection tests.
-const REQUEST_PREFIX: &[u8] = b"self-test:";
 /// The longest time for which the tester's port is dropped. It is longer than one round.
 const MAX_DROP_DURATION: Duration = Duration::from_secs(20);
 /// How long after the answer the capture may still deliver the request.
@@ -148,7 +147,8 @@ impl SelfTest {
         };
         let exchange = async {
             let mut client = self.host.connect(host, address).await?;
-            let answer = client.owner(encode_request(request)).await?;
+            let request = PeerRequest::SelfTest(request.clone());
+            let answer = request.send(&mut client).await?;
             decode_report(&answer).context("its answer does not make sense")
         };
         exchange.await.unwrap_or_else(|error: anyhow::Error| {
@@ -159,25 +159,23 @@ impl SelfTest {
         })
     }
 
-    /// Answers another host's request; `None` if it is about something else.
+    /// Answers another host's request.
     pub(crate) async fn answer(
         self: &Arc<Self>,
         from: HostId,
-        request: &[u8],
-    ) -> Option<Result<Bytes, String>> {
-        let request = TestRequest::decode(request.strip_prefix(REQUEST_PREFIX)?);
-        Some(match request {
-            None => Err("this version does not know the request".to_owned()),
-            Some(TestRequest::Start) => Ok(encode_report(&self.start()).into()),
-            Some(TestRequest::Show) => Ok(encode_report(&Ok(self.current_report())).into()),
-            Some(TestRequest::Ask(question)) => {
+        request: TestRequest,
+    ) -> Result<Bytes, String> {
+        match request {
+            TestRequest::Start => Ok(encode_report(&self.start()).into()),
+            TestRequest::Show => Ok(encode_report(&Ok(self.current_report())).into()),
+            TestRequest::Ask(question) => {
                 let answers = self
                     .options_sender
                     .send_requests(from, &question, &self.sip_ports())
                     .await;
                 answers.map(|answers| encode_answers(&answers).into())
             }
-        })
+        }
     }
 
     /// The hosts that can send requests, or why there are none.
@@ -397,10 +395,6 @@ fn refused(code: &str, detail: impl Into<RefusalText>) -> Refusal {
     Refusal::new(code, detail)
 }
 
-fn encode_request(request: &TestRequest) -> Bytes {
-    [REQUEST_PREFIX, &request.encode()].concat().into()
-}
-
 /// Carries out a test's actions on this host and the tester.
 struct LiveActions {
     client: BulkClient,
@@ -420,10 +414,8 @@ impl TestActions for LiveActions {
             round,
             systems: systems.to_vec(),
         };
-        let answer = self
-            .client
-            .owner(encode_request(&TestRequest::Ask(question)))
-            .await?;
+        let request = PeerRequest::SelfTest(TestRequest::Ask(question));
+        let answer = request.send(&mut self.client).await?;
         decode_answers(&answer).context("what the other host heard does not make sense")
     }
 

@@ -30,17 +30,15 @@ use projections::decide::{
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use super::customer_sessions::CustomerSessions;
 use crate::runtime::handle::HostHandle;
+use crate::runtime::peers::request::{PeerEngineRequest, PeerRequest};
 use crate::runtime::sensing::sensor::SensorState;
 
-/// The prefix that marks another host's request on the bulk connection as one for this module.
-const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
 /// The first byte of a raw stream that carries a session. A transfer begins with another one.
 pub(super) const SESSION_STREAM_BYTE: u8 = b'S';
 /// How long an API request waits for live data from a host, such as progress or disk usage.
@@ -55,30 +53,6 @@ const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(300);
 const STORED_SERVERS_TIMEOUT: Duration = Duration::from_secs(120);
 /// The most snapshots that this host receives at once. The sender of a further one tries again.
 const MAX_INCOMING_TRANSFERS: usize = 16;
-
-/// The requests that other hosts may send to this host. None of them changes a server.
-#[derive(Serialize, Deserialize)]
-pub(super) enum PeerEngineRequest {
-    Progress,
-    Space,
-    Usage(ServerId),
-    #[serde(rename = "Survey")]
-    Capabilities,
-    Measure(HostId),
-    Bridges,
-    #[serde(rename = "Holdings")]
-    StoredServers(String),
-    /// Asks the host to promise that it takes over none of these servers for this many seconds.
-    Promise(u32, Vec<ServerId>),
-    Borrowed,
-    /// Asks which of these addresses of a network are used by machines outside the cluster.
-    #[serde(rename = "Strangers")]
-    ForeignMachines(String, Vec<IpAddr>),
-    /// Asks which sources have reached the ports of a server.
-    Visits(ServerId),
-    /// Asks for a test call to a server.
-    TestCall(ServerId),
-}
 
 /// This host's client for its engine service. It also transfers snapshots.
 pub(crate) struct EngineHost {
@@ -446,25 +420,23 @@ impl EngineHost {
             .map_err(|error| self.unreachable_problem(host, &error))
     }
 
-    /// Answers another host's request about engines; `None` if the request lacks this module's
-    /// prefix.
+    /// Answers another host's request about engines.
     pub(crate) async fn answer_peer_request(
         &self,
         from: HostId,
-        request: &[u8],
-    ) -> Option<Result<Bytes, String>> {
-        let peer_request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
-        let is_sensor_only = self.is_sensor_only(from);
-        Some(match peer_request {
-            Ok(
-                PeerEngineRequest::Measure(_)
+        request: PeerEngineRequest,
+    ) -> Result<Bytes, String> {
+        let is_denied_to_sensors = matches!(
+            request,
+            PeerEngineRequest::Measure(_)
                 | PeerEngineRequest::StoredServers(_)
                 | PeerEngineRequest::TestCall(_)
-                | PeerEngineRequest::ForeignMachines(..),
-            ) if is_sensor_only => Err(Rejection::SensorOnly { host: from }.to_string()),
-            Ok(peer_request) => self.handle_request(from, peer_request).await,
-            Err(_) => Err("this version does not know the question".to_owned()),
-        })
+                | PeerEngineRequest::ForeignMachines(..)
+        );
+        if is_denied_to_sensors && self.is_sensor_only(from) {
+            return Err(Rejection::SensorOnly { host: from }.to_string());
+        }
+        self.handle_request(from, request).await
     }
 
     async fn handle_request(
@@ -538,8 +510,8 @@ impl EngineHost {
             self.handle_request(host, peer_request).await?
         } else {
             let exchange = async {
-                let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&peer_request)?].concat();
-                anyhow::Ok(self.connect(host).await?.owner(request.into()).await?)
+                let mut client = self.connect(host).await?;
+                PeerRequest::Engines(peer_request).send(&mut client).await
             };
             exchange.await.map_err(|error| format!("{error:#}"))?
         };

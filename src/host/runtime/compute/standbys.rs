@@ -9,7 +9,8 @@ use log_format::ids::{HostId, ServerId};
 use projections::plan::leases::Promised;
 use tokio::time::timeout;
 
-use super::host::{EngineHost, PeerEngineRequest};
+use super::host::EngineHost;
+use crate::runtime::peers::request::PeerEngineRequest;
 
 /// How long a standby may take to answer.
 const STANDBY_TIMEOUT: Duration = Duration::from_secs(2);

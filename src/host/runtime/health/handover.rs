@@ -13,5 +13,6 @@ mod messages;
 mod phones;
 
 pub(super) use self::exchange::Stores;
-pub(super) use self::messages::{FilesRequest, FilesResponse};
+pub(crate) use self::messages::FilesRequest;
+pub(super) use self::messages::FilesResponse;
 pub(super) use self::phones::{Exported, PhoneStateCache, export};

@@ -11,11 +11,9 @@ use api_types::compute::PhoneList;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::{HostRole, Mac};
+use log_format::event::Mac;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::Rejection;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -23,10 +21,9 @@ use super::handover::{self, Exported, FilesRequest, FilesResponse, PhoneStateCac
 use super::{call_answers, phones};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
+use crate::runtime::peers::request::{PeerHealthRequest, PeerRequest};
 use crate::runtime::sensing::sensor::SensorState;
 
-/// Marks another host's request on the bulk connection as one for this module.
-const PEER_REQUEST_PREFIX: &[u8] = b"health:";
 /// How long a list of servers waits for another host's report.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a list of phones waits for another host.
@@ -37,15 +34,6 @@ const CALLS_TIMEOUT: Duration = Duration::from_secs(8);
 const REPORT_REFRESH_AFTER: Duration = Duration::from_millis(500);
 /// How long a report is shown when no newer one comes.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(15);
-
-#[derive(Serialize, Deserialize)]
-enum PeerRequest {
-    Report,
-    Phones(PhoneQuery),
-    Calls(CallQuery),
-    /// Requests the phone states of some servers, and the files of some.
-    Handover(Vec<ServerId>, Vec<FilesRequest>),
-}
 
 pub(crate) struct HealthReports {
     pub(super) host: Arc<HostHandle>,
@@ -107,22 +95,11 @@ impl HealthReports {
             .map(|(_, report)| Arc::clone(report))
     }
 
-    /// Answers another host's request; `None` if the request lacks this module's prefix. It blocks.
-    pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
-        let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
-        let is_sensor_only = self
-            .host
-            .views()
-            .hosts
-            .get(from)
-            .is_none_or(|row| row.role == HostRole::SensorOnly);
-        let json = match (request, self.sensors.get()) {
-            _ if is_sensor_only => {
-                return Some(Err(Rejection::SensorOnly { host: from }.to_string()));
-            }
-            (Err(_), _) => return Some(Err("this version does not know the question".to_owned())),
-            (_, None) => return Some(Err("this host has just started".to_owned())),
-            (Ok(PeerRequest::Handover(servers, file_requests)), Some(sensors)) => {
+    /// Answers another host's request. It blocks.
+    pub(crate) fn answer(&self, from: HostId, request: PeerHealthRequest) -> Result<Bytes, String> {
+        let sensors = self.sensors.get().ok_or("this host has just started")?;
+        let json = match request {
+            PeerHealthRequest::Handover(servers, file_requests) => {
                 let response = self
                     .stores
                     .get()
@@ -132,15 +109,15 @@ impl HealthReports {
                     response,
                 ))
             }
-            (Ok(PeerRequest::Calls(query)), Some(sensors)) => {
+            PeerHealthRequest::Calls(query) => {
                 serde_json::to_vec(&call_answers::answer(&self.host, sensors, &query))
             }
-            (Ok(PeerRequest::Report), _) => serde_json::to_vec(&*self.own_report()),
-            (Ok(PeerRequest::Phones(query)), Some(sensors)) => {
+            PeerHealthRequest::Report => serde_json::to_vec(&*self.own_report()),
+            PeerHealthRequest::Phones(query) => {
                 serde_json::to_vec(&phones::list(&self.host, &self.geo, sensors, &query))
             }
         };
-        Some(json.map(Bytes::from).map_err(|error| error.to_string()))
+        json.map(Bytes::from).map_err(|error| error.to_string())
     }
 
     /// Fetches another host's data for as many of these servers as fit into an answer.
@@ -150,25 +127,28 @@ impl HealthReports {
         phones: Vec<ServerId>,
         files: Vec<FilesRequest>,
     ) -> (Vec<Exported>, Option<Vec<FilesResponse>>) {
-        self.request_from_host(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT)
-            .await
-            .unwrap_or_default()
+        self.request_from_host(
+            host,
+            PeerHealthRequest::Handover(phones, files),
+            PHONES_TIMEOUT,
+        )
+        .await
+        .unwrap_or_default()
     }
 
     async fn request_from_host<T: DeserializeOwned>(
         &self,
         host: HostId,
-        request: PeerRequest,
+        request: PeerHealthRequest,
         time_limit: Duration,
     ) -> Option<T> {
-        let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
         let exchange = async {
             let mut client = self
                 .host
                 .connect(host, self.host.address_of(host)?)
                 .await
                 .ok()?;
-            client.owner(request.into()).await.ok()
+            PeerRequest::Health(request).send(&mut client).await.ok()
         };
         serde_json::from_slice(&timeout(time_limit, exchange).await.ok()??).ok()
     }
@@ -185,7 +165,7 @@ impl Health for HealthReports {
             if host != self.host.identity.host
                 && self.cached_report(host, REPORT_REFRESH_AFTER).is_none()
                 && let Some(health) = self
-                    .request_from_host(host, PeerRequest::Report, REPORT_TIMEOUT)
+                    .request_from_host(host, PeerHealthRequest::Report, REPORT_TIMEOUT)
                     .await
             {
                 self.cache_report(host, health);
@@ -199,7 +179,7 @@ impl Health for HealthReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .request_from_host(host, PeerRequest::Calls(query), CALLS_TIMEOUT)
+                    .request_from_host(host, PeerHealthRequest::Calls(query), CALLS_TIMEOUT)
                     .await;
             }
             let host = Arc::clone(&self.host);
@@ -219,7 +199,7 @@ impl Health for HealthReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .request_from_host(host, PeerRequest::Phones(query), PHONES_TIMEOUT)
+                    .request_from_host(host, PeerHealthRequest::Phones(query), PHONES_TIMEOUT)
                     .await;
             }
             let host = Arc::clone(&self.host);

@@ -1,5 +1,5 @@
 //! Serves other hosts over the bulk connection: log entries, files of chapters, and files that the
-//! log refers to. Voters also get the CA's key and the keys of secrets.
+//! log refers to. It also passes each [`PeerRequest`] to the part of the host that answers it.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -14,12 +14,12 @@ use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::wal::LogEntry;
 use node::seal::fetch;
-use node::wire;
 use projections::decide::{Caller, Rejection};
 use tokio::runtime::Handle;
 
 use super::enrolment::EnrolmentService;
 use super::file_sync;
+use super::request::{PeerRequest, Unreadable};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::reports::HealthReports;
@@ -27,14 +27,6 @@ use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::secrets::vault::Vault;
 use crate::runtime::selftest::SelfTest;
 use crate::shared_files::SharedFiles;
-
-/// A voter's request for the CA's key.
-pub(crate) const CA_KEY_REQUEST: &[u8] = b"ca-key";
-/// A request to the leader for a new CA, followed by the user's name. The answer is the hash of the
-/// new key.
-const NEW_AUTHORITY_REQUEST: &[u8] = b"new-authority:";
-/// A request for a new CA that carries the caller's credential.
-const NEW_AUTHORITY_AS_CALLER_REQUEST: &[u8] = b"new-authority-as:";
 
 pub(crate) struct BulkService {
     pub(crate) history: History<StdDisk>,
@@ -85,39 +77,59 @@ impl BulkSource for BulkService {
     }
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
-        if let Some(caller_bytes) = request.strip_prefix(NEW_AUTHORITY_REQUEST) {
-            return self.rotate_authority(from, wire::decode_actor(caller_bytes).into());
+        match PeerRequest::decode(&request) {
+            Ok(request) => self.answer(from, request),
+            Err(error) => {
+                if matches!(error, Unreadable::ReportQuestion) {
+                    // A host that may ask for no report does not learn which ones there are.
+                    self.refuse_sensor_only(from)?;
+                }
+                Err(error.to_string())
+            }
         }
-        if let Some(caller_bytes) = request.strip_prefix(NEW_AUTHORITY_AS_CALLER_REQUEST) {
-            return self.rotate_authority(
-                from,
-                wire::decode_caller(caller_bytes).map_err(|error| error.to_string())?,
-            );
+    }
+}
+
+impl BulkService {
+    fn answer(&self, from: HostId, request: PeerRequest) -> Result<Bytes, String> {
+        match request {
+            PeerRequest::CaKey => self.ca_key_for(from),
+            PeerRequest::NewAuthority(caller) => self.rotate_authority(from, caller),
+            PeerRequest::KeepSecretKey { id, key } => {
+                self.vault.keep_key_of_peer(from, id, key)?;
+                Ok(Bytes::new())
+            }
+            PeerRequest::SendSecretKey(id) => self.vault.key_for_peer(from, id),
+            PeerRequest::FilePart { digest, offset } => {
+                file_sync::read_part(&self.shared_files, digest, offset)
+            }
+            PeerRequest::SelfTest(request) => {
+                self.tokio.block_on(self.selftest.answer(from, request))
+            }
+            PeerRequest::Engines(request) => self
+                .tokio
+                .block_on(self.engines.answer_peer_request(from, request)),
+            PeerRequest::Health(request) => {
+                self.refuse_sensor_only(from)?;
+                self.health.answer(from, request)
+            }
+            PeerRequest::Metrics(request) => {
+                self.refuse_sensor_only(from)?;
+                self.tokio.block_on(self.metrics.answer(request))
+            }
         }
-        if let Some(answer) = self.vault.answer(from, &request) {
-            return answer;
+    }
+
+    /// Refuses a sensor-only host, and one that the log does not name.
+    fn refuse_sensor_only(&self, from: HostId) -> Result<(), String> {
+        let role = self.host.views().hosts.get(from).map(|row| row.role);
+        if role.is_none_or(|role| role == HostRole::SensorOnly) {
+            return Err(Rejection::SensorOnly { host: from }.to_string());
         }
-        if let Some(part) = file_sync::answer_part_request(&self.shared_files, &request) {
-            return part;
-        }
-        if let Some(answer) = self.tokio.block_on(self.selftest.answer(from, &request)) {
-            return answer;
-        }
-        if let Some(answer) = self
-            .tokio
-            .block_on(self.engines.answer_peer_request(from, &request))
-        {
-            return answer;
-        }
-        if let Some(answer) = self.health.answer(from, &request) {
-            return answer;
-        }
-        if let Some(answer) = self.tokio.block_on(self.metrics.answer(from, &request)) {
-            return answer;
-        }
-        if request != CA_KEY_REQUEST {
-            return Err("this version does not know the request".to_owned());
-        }
+        Ok(())
+    }
+
+    fn ca_key_for(&self, from: HostId) -> Result<Bytes, String> {
         let overview = self.host.overview().clone();
         let overview = overview.ok_or("this host has just started")?;
         if !overview.voters.contains(&from) {
@@ -131,21 +143,11 @@ impl BulkSource for BulkService {
         tracing::info!(to = %from, "sent the authority's key to a voter");
         Ok(key.into())
     }
-}
 
-impl BulkService {
     /// Creates a new CA at another host's request. Sensor-only hosts are refused here: the leader
     /// submits the command as its own, so the rules cannot see which host asked.
     fn rotate_authority(&self, from: HostId, caller: Caller) -> Result<Bytes, String> {
-        if self
-            .host
-            .views()
-            .hosts
-            .get(from)
-            .is_none_or(|row| row.role == HostRole::SensorOnly)
-        {
-            return Err(Rejection::SensorOnly { host: from }.to_string());
-        }
+        self.refuse_sensor_only(from)?;
         self.tokio
             .block_on(self.enrolment.rotate(caller))
             .map(|key_hash| Bytes::copy_from_slice(&key_hash))
@@ -160,11 +162,8 @@ pub(crate) async fn request_new_authority(
     by: &Caller,
 ) -> anyhow::Result<[u8; 32]> {
     let mut client = host.connect(leader, address).await?;
-    let request = match wire::encode_caller(by) {
-        Some(encoded_caller) => [NEW_AUTHORITY_AS_CALLER_REQUEST, &encoded_caller].concat(),
-        None => [NEW_AUTHORITY_REQUEST, &wire::actor_bytes(&by.actor)].concat(),
-    };
-    let answer = client.owner(request.into()).await?;
+    let request = PeerRequest::NewAuthority(by.clone());
+    let answer = request.send(&mut client).await?;
     answer
         .as_ref()
         .try_into()

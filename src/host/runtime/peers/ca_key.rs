@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use bytes::Bytes;
 use config::provision;
 use log_format::ids::HostId;
 use node::{ClusterOverview, Trust};
 
 use super::authority::{KeyFile, newest_ca_hash};
-use super::bulk::CA_KEY_REQUEST;
+use super::request::PeerRequest;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
@@ -58,7 +57,7 @@ impl CaKeyTask {
             .address_of(host)
             .context("the host's address is not known")?;
         let mut client = self.host.connect(host, address).await?;
-        let key = client.owner(Bytes::from_static(CA_KEY_REQUEST)).await?;
+        let key = PeerRequest::CaKey.send(&mut client).await?;
         let key = std::str::from_utf8(&key)?;
         if let Some(newest) = newest_ca_hash(trust) {
             anyhow::ensure!(

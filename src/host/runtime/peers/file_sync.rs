@@ -12,12 +12,11 @@ use consensus::rt::bulk::MAX_PART;
 use log_format::event::{FileDigest, SharedFile};
 use log_format::ids::HostId;
 
+use super::request::PeerRequest;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::shared_files::{MAX_FILE_BYTES, SharedFileError, SharedFiles};
 
-/// Request for a part of a file; the digest and the offset follow.
-const PART_REQUEST_PREFIX: &[u8] = b"shared-file:";
 /// How often missing files are asked for, and unused ones removed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -117,7 +116,11 @@ impl FileSyncTask {
         let mut client = self.host.connect(host, address).await?;
         let mut bytes = Vec::new();
         while bytes.len() < size {
-            let part = client.owner(part_request(file.digest, bytes.len())).await?;
+            let request = PeerRequest::FilePart {
+                digest: file.digest,
+                offset: bytes.len() as u64,
+            };
+            let part = request.send(&mut client).await?;
             ensure!(
                 !part.is_empty() && part.len() <= size - bytes.len(),
                 "host {host} has another file"
@@ -132,29 +135,19 @@ impl FileSyncTask {
     }
 }
 
-fn part_request(digest: FileDigest, offset: usize) -> Bytes {
-    let offset = u64::try_from(offset).unwrap_or(u64::MAX).to_be_bytes();
-    [PART_REQUEST_PREFIX, &digest.get(), &offset]
-        .concat()
-        .into()
-}
-
-/// Answers a request for a part of a file; `None` if it is another request.
-pub(crate) fn answer_part_request(
+/// Reads a part of a file for another host.
+pub(super) fn read_part(
     files: &SharedFiles,
-    request: &[u8],
-) -> Option<Result<Bytes, String>> {
-    let (digest, offset) = request
-        .strip_prefix(PART_REQUEST_PREFIX)?
-        .split_first_chunk::<32>()?;
-    let offset = u64::from_be_bytes(offset.try_into().ok()?);
-    let part = files.read_part(FileDigest::new(*digest), offset, MAX_PART);
-    Some(part.map(Bytes::from).map_err(|error| {
+    digest: FileDigest,
+    offset: u64,
+) -> Result<Bytes, String> {
+    let part = files.read_part(digest, offset, MAX_PART);
+    part.map(Bytes::from).map_err(|error| {
         if matches!(error, SharedFileError::Missing(_)) {
             return "it is not here".to_owned();
         }
         // The answer must not reveal paths of this host.
         tracing::warn!(%error, "cannot send a file to another host");
         "it cannot be read".to_owned()
-    }))
+    })
 }

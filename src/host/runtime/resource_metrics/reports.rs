@@ -11,14 +11,11 @@ use config::Config;
 use engines::Client;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::HostRole;
 use log_format::ids::{HostId, ServerId};
 use node::Now;
-use projections::decide::Rejection;
 use projections::plan::meter::OpenDays;
 use projections::readiness::HostMemory;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -27,9 +24,8 @@ use super::machine::Machine;
 use super::store::{HOST_RING_NAME, Store};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
+use crate::runtime::peers::request::{PeerMetricsRequest, PeerRequest};
 
-/// Marks another host's request on the bulk connection as one for this module.
-const PEER_REQUEST_PREFIX: &[u8] = b"figures:";
 /// How long to wait for another host's history or load.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the list of hosts waits for a load that needs no sample.
@@ -38,16 +34,6 @@ const RECENT_LOAD_TIMEOUT: Duration = Duration::from_millis(1_500);
 const MAX_METRICS_AGE: Duration = Duration::from_secs(180);
 /// How long a host's load is shown, as stale, when no newer one comes.
 const MAX_LOAD_AGE: Duration = Duration::from_secs(3_600);
-
-#[derive(Serialize, Deserialize)]
-enum PeerRequest {
-    History(ServerId, HistoryStep),
-    Load,
-    Usage,
-    HostHistory(HistoryStep),
-    RecentLoad,
-    Memory,
-}
 
 pub(crate) struct MetricsReports {
     pub(super) host: Arc<HostHandle>,
@@ -111,53 +97,39 @@ impl MetricsReports {
         )
     }
 
-    /// Answers another host's request; `None` if the request lacks this module's prefix.
-    pub(crate) async fn answer(
-        &self,
-        from: HostId,
-        request: &[u8],
-    ) -> Option<Result<Bytes, String>> {
-        let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
-        if self
-            .host
-            .views()
-            .hosts
-            .get(from)
-            .is_none_or(|row| row.role == HostRole::SensorOnly)
-        {
-            return Some(Err(Rejection::SensorOnly { host: from }.to_string()));
-        }
+    /// Answers another host's request.
+    pub(crate) async fn answer(&self, request: PeerMetricsRequest) -> Result<Bytes, String> {
         let local_host = self.host.identity.host;
         let json = match request {
-            Err(_) => return Some(Err("this version does not know the question".to_owned())),
-            Ok(PeerRequest::History(server, step)) => {
+            PeerMetricsRequest::History(server, step) => {
                 serde_json::to_vec(&self.history(local_host, server, step).await)
             }
-            Ok(PeerRequest::HostHistory(step)) => {
+            PeerMetricsRequest::HostHistory(step) => {
                 serde_json::to_vec(&self.host_history(local_host, step).await)
             }
-            Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(local_host).await),
-            Ok(PeerRequest::Memory) => serde_json::to_vec(&self.memory(local_host).await),
-            Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(local_host).await),
-            Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(local_host).await),
+            PeerMetricsRequest::RecentLoad => {
+                serde_json::to_vec(&self.recent_load(local_host).await)
+            }
+            PeerMetricsRequest::Memory => serde_json::to_vec(&self.memory(local_host).await),
+            PeerMetricsRequest::Usage => serde_json::to_vec(&self.open_usage(local_host).await),
+            PeerMetricsRequest::Load => serde_json::to_vec(&self.load(local_host).await),
         };
-        Some(json.map(Bytes::from).map_err(|error| error.to_string()))
+        json.map(Bytes::from).map_err(|error| error.to_string())
     }
 
     async fn request_from_host<T: DeserializeOwned>(
         &self,
         host: HostId,
-        request: PeerRequest,
+        request: PeerMetricsRequest,
         time_limit: Duration,
     ) -> Option<T> {
-        let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
         let exchange = async {
             let mut client = self
                 .host
                 .connect(host, self.host.address_of(host)?)
                 .await
                 .ok()?;
-            client.owner(request.into()).await.ok()
+            PeerRequest::Metrics(request).send(&mut client).await.ok()
         };
         serde_json::from_slice(&timeout(time_limit, exchange).await.ok()??).ok()
     }
@@ -209,7 +181,11 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .request_from_host(host, PeerRequest::History(server, step), ANSWER_TIMEOUT)
+                    .request_from_host(
+                        host,
+                        PeerMetricsRequest::History(server, step),
+                        ANSWER_TIMEOUT,
+                    )
                     .await;
             }
             self.stored_history(server.to_string(), step).await
@@ -225,7 +201,7 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .request_from_host(host, PeerRequest::HostHistory(step), ANSWER_TIMEOUT)
+                    .request_from_host(host, PeerMetricsRequest::HostHistory(step), ANSWER_TIMEOUT)
                     .await;
             }
             self.stored_history(HOST_RING_NAME.to_owned(), step).await
@@ -237,7 +213,7 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .request_from_host(host, PeerRequest::RecentLoad, RECENT_LOAD_TIMEOUT)
+                    .request_from_host(host, PeerMetricsRequest::RecentLoad, RECENT_LOAD_TIMEOUT)
                     .await;
             }
             let load = Machine::read().load_since(&self.at_start);
@@ -253,7 +229,7 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .request_from_host(host, PeerRequest::Memory, RECENT_LOAD_TIMEOUT)
+                    .request_from_host(host, PeerMetricsRequest::Memory, RECENT_LOAD_TIMEOUT)
                     .await;
             }
             let load = self.recent_load(host).await?;
@@ -275,7 +251,7 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .request_from_host(host, PeerRequest::Usage, ANSWER_TIMEOUT)
+                    .request_from_host(host, PeerMetricsRequest::Usage, ANSWER_TIMEOUT)
                     .await;
             }
             Some(lock(&self.usage).clone())
@@ -288,7 +264,7 @@ impl ResourceMetrics for MetricsReports {
             let load = if host == self.host.identity.host {
                 Some(load::measure(&self.host, &self.engines).await)
             } else {
-                self.request_from_host(host, PeerRequest::Load, ANSWER_TIMEOUT)
+                self.request_from_host(host, PeerMetricsRequest::Load, ANSWER_TIMEOUT)
                     .await
             };
             self.cache_or_last_load(host, load)

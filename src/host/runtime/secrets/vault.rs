@@ -20,9 +20,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::cipher::Key;
-use super::exchange::Request;
 use super::store::{KeyStore, Stage};
 use crate::runtime::handle::HostHandle;
+use crate::runtime::peers::request::PeerRequest;
 
 /// How long a caller waits for other hosts, including the wait for a permit.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -86,38 +86,38 @@ impl Vault {
         }
     }
 
-    /// Answers another host; `None` if the request is not about keys. It may block.
-    pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
-        let request = Request::decode(request)?;
-        if !self
-            .key_holders()
-            .is_superset(&BTreeSet::from([from, self.host.identity.host]))
-        {
-            return Some(Err(
-                "only hosts that may vote exchange the keys of secrets".to_owned()
-            ));
-        }
-        Some(match request {
-            Request::Send(id) => Ok(self
-                .store()
-                .get(id)
-                .map(|key| key.0.to_vec())
-                .unwrap_or_default()
-                .into()),
-            Request::Keep(id, key) => {
-                self.store()
-                    .put(id, key, Stage::Pending)
-                    .map(|()| Bytes::new())
-                    .map_err(|error| {
-                        // The answer must not reveal paths of this host.
-                        tracing::warn!(
-                            error = format!("{error:#}"),
-                            "cannot store the key of a secret"
-                        );
-                        "it cannot store the key; its log says why".to_owned()
-                    })
-            }
+    /// Returns a key for another host, or nothing if this host lacks it. It may block.
+    pub(crate) fn key_for_peer(&self, from: HostId, id: SecretId) -> Result<Bytes, String> {
+        self.check_both_hold_keys(from)?;
+        let key = self.store().get(id);
+        Ok(key.map(|key| key.0.to_vec()).unwrap_or_default().into())
+    }
+
+    /// Stores a new key from another host. It may block.
+    pub(crate) fn keep_key_of_peer(
+        &self,
+        from: HostId,
+        id: SecretId,
+        key: [u8; 32],
+    ) -> Result<(), String> {
+        self.check_both_hold_keys(from)?;
+        let stored = self.store().put(id, Key(key), Stage::Pending);
+        stored.map_err(|error| {
+            // The answer must not reveal paths of this host.
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "cannot store the key of a secret"
+            );
+            "it cannot store the key; its log says why".to_owned()
         })
+    }
+
+    fn check_both_hold_keys(&self, peer: HostId) -> Result<(), String> {
+        let both = BTreeSet::from([peer, self.host.identity.host]);
+        if !self.key_holders().is_superset(&both) {
+            return Err("only hosts that may vote exchange the keys of secrets".to_owned());
+        }
+        Ok(())
     }
 
     /// Collects the given keys from this host and the others, for a backup of the cluster's state.
@@ -199,12 +199,8 @@ impl Vault {
         let mut client = self.connect(host).await?;
         let mut found = BTreeMap::new();
         for id in wanted {
-            if let Ok(key) = client
-                .owner(Request::Send(*id).encode())
-                .await?
-                .as_ref()
-                .try_into()
-            {
+            let answer = PeerRequest::SendSecretKey(*id).send(&mut client).await?;
+            if let Ok(key) = answer.as_ref().try_into() {
                 found.insert(*id, Key(key));
             }
         }
@@ -266,10 +262,9 @@ impl Vault {
         key: Key,
     ) -> anyhow::Result<HostId> {
         let attempt = || async {
-            self.connect(host)
-                .await?
-                .owner(Request::Keep(id, key).encode())
-                .await?;
+            let mut client = self.connect(host).await?;
+            let request = PeerRequest::KeepSecretKey { id, key: key.0 };
+            request.send(&mut client).await?;
             anyhow::Ok(host)
         };
         for _ in 1..ATTEMPTS {
