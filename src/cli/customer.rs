@@ -76,7 +76,7 @@ pub enum Command {
     Undelete {
         #[command(flatten)]
         customer: Named,
-        /// The server's new name [default: its former name]
+        /// The customer's new name [default: its former name]
         #[arg(long = "as", value_name = "NEW", value_parser = parse_non_empty)]
         new: Option<String>,
     },
