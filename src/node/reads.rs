@@ -66,6 +66,10 @@ struct Read {
     deadline: Duration,
 }
 
+/// A reader was not added, since [`MAX_READS`] wait already.
+#[derive(Debug, PartialEq, Eq)]
+struct TooManyReaders;
+
 /// Reads and refusals that wait for a quorum. The tickets are this host's own, fresh for each read.
 #[derive(Debug, Default)]
 pub(super) struct Reads {
@@ -76,9 +80,14 @@ pub(super) struct Reads {
 
 impl Reads {
     /// Adds a reader, unless too many wait.
-    fn add_reader(&mut self, ticket: Ticket, reader: Reader, now: Now) -> Result<(), Box<Reader>> {
+    fn add_reader(
+        &mut self,
+        ticket: Ticket,
+        reader: Reader,
+        now: Now,
+    ) -> Result<(), TooManyReaders> {
         if self.waiting.len() >= MAX_READS {
-            return Err(Box::new(reader));
+            return Err(TooManyReaders);
         }
         let deadline = now.monotonic + DEADLINE;
         if let Reader::Refusal { requester, .. } = reader {
