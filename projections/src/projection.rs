@@ -77,18 +77,19 @@ impl Projection for Model {
 
 impl Projection for ReadModels {
     const NAME: &'static str = "views";
-    const VERSION: u32 = Self::STATE_VERSION;
+    const VERSION: u32 = Model::STATE_VERSION;
 
     fn apply(&mut self, index: LogIndex, envelope: &Envelope) {
         self.evolve(index, envelope);
     }
 
     fn applied(&self) -> LogIndex {
-        ReadModels::applied(self)
+        self.model.applied()
     }
 
+    /// The model is left out, so that a rebuild can say which of the two has differed.
     fn state_hash(&self) -> [u8; 32] {
-        hash_of_encoding(&(self, self.attacks_hash()))
+        hash_of_encoding(&(self, self.attacks_hash(), self.model.applied()))
     }
 
     fn parts(&self) -> Vec<Part> {
@@ -136,37 +137,10 @@ impl fmt::Display for Progress {
     }
 }
 
-/// The projections of a host; they may be at different entries.
-#[derive(Debug, Clone, Default)]
-pub struct Folded {
-    pub model: Model,
-    pub views: ReadModels,
-}
-
-impl Folded {
-    /// The last entry that both have folded.
-    pub fn applied(&self) -> LogIndex {
-        self.model.applied().min(self.views.applied())
-    }
-
-    /// The last entry that either has folded.
-    pub fn farthest(&self) -> LogIndex {
-        self.model.applied().max(self.views.applied())
-    }
-
-    /// Folds an entry into each projection that has not folded it.
-    pub fn fold(&mut self, index: LogIndex, envelope: &Envelope) {
-        if self.model.applied() < index {
-            self.model.evolve(index, envelope);
-        }
-        if self.views.applied() < index {
-            self.views.evolve(index, envelope);
-        }
-    }
-
+impl ReadModels {
     /// The progress of each projection.
     pub fn progress(&self) -> [Progress; 2] {
-        [Progress::of(&self.model), Progress::of(&self.views)]
+        [Progress::of(&self.model), Progress::of(self)]
     }
 }
 

@@ -9,7 +9,7 @@ use log_format::state::HASHED_FRAMES;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
 pub use crate::erasure::Forgotten;
-use crate::projection::{Folded, Part};
+use crate::projection::Part;
 use crate::read::ReadModels;
 
 /// The format version ("form") of saved states. All changes of one release share the next version.
@@ -35,47 +35,42 @@ impl ReadModels {
     pub fn forget(&mut self, forgotten: &Forgotten) {
         if let Some(erasure) = forgotten.erasure {
             self.erase(erasure);
-            self.forget_attackers(erasure);
         }
-        self.compute.forget_contacts(&self.accounts, forgotten);
+        self.model
+            .compute
+            .forget_contacts(&self.model.accounts, forgotten);
     }
 
     pub(crate) fn attacks_hash(&self) -> [u8; 32] {
         CanonicalHasher::of(|out| self.attacks.put(out))
     }
-}
 
-impl Folded {
     /// The frames that are the same on every host. The second one has a hash of the attack log.
     pub fn hashed_frames(&self) -> Result<[Vec<u8>; HASHED_FRAMES], StateError> {
         Ok([
             codec::encode_named(&self.model)?,
-            codec::encode_named(&(&self.views, self.views.attacks_hash()))?,
+            codec::encode_named(&(self, self.attacks_hash()))?,
         ])
     }
 
     /// The frames of the attack log, which hosts may divide differently.
     pub fn attack_frames(&self) -> impl Iterator<Item = Result<Vec<u8>, StateError>> {
-        self.views.attacks.frames()
+        self.attacks.frames()
     }
 
-    /// Decodes the output of [`Folded::hashed_frames`], of this format version or an earlier one.
-    /// The state's attack log is still empty; its expected hash is returned too.
+    /// Decodes the output of [`ReadModels::hashed_frames`], of this format version or an earlier
+    /// one. The state's attack log is still empty; its expected hash is returned too.
     pub fn from_frames(
         [model, views]: &[Vec<u8>; HASHED_FRAMES],
     ) -> Result<(Self, [u8; 32]), StateError> {
-        let (mut views, attacks): (ReadModels, _) = codec::decode_named(views)?;
+        // Earlier releases saved copies of the model's fields among the views. These are skipped.
+        let (mut views, attacks): (Self, _) = codec::decode_named(views)?;
+        views.model = codec::decode_named(model)?;
         views.rebuild_order();
-        Ok((
-            Self {
-                model: codec::decode_named(model)?,
-                views,
-            },
-            attacks,
-        ))
+        Ok((views, attacks))
     }
 
-    /// Decodes the output of [`Folded::attack_frames`], which must have this hash. Parts in
+    /// Decodes the output of [`ReadModels::attack_frames`], which must have this hash. Parts in
     /// `known_parts` are shared.
     pub fn read_attacks<E: From<StateError>>(
         &mut self,
@@ -83,9 +78,9 @@ impl Folded {
         known_parts: &[Part],
         next_frame: impl FnMut() -> Result<Vec<u8>, E>,
     ) -> Result<(), E> {
-        self.views.attacks = crate::read::AttackLog::from_frames(known_parts, next_frame)?;
+        self.attacks = crate::read::AttackLog::from_frames(known_parts, next_frame)?;
         let detail = "its attack log has another hash".to_owned();
-        if self.views.attacks_hash() == hash {
+        if self.attacks_hash() == hash {
             Ok(())
         } else {
             Err(StateError::Damaged { detail }.into())
@@ -94,30 +89,24 @@ impl Folded {
 
     /// Turns this state into a past state, by removing the attack log and the data that was erased
     /// since.
-    pub fn forget(&mut self, forgotten: &Forgotten) {
-        drop(self.views.take_attacks());
-        self.views.forget(forgotten);
-        if let Some(erasure) = forgotten.erasure {
-            self.model.erase(erasure);
-        }
-        self.model
-            .compute
-            .forget_contacts(&self.model.accounts, forgotten);
+    pub fn turn_into_past(&mut self, forgotten: &Forgotten) {
+        drop(self.take_attacks());
+        self.forget(forgotten);
     }
 
     /// The hash of the data that no erasure changes. It is the same for a past state and for the
     /// complete state.
     pub fn lasting_hash(mut self) -> [u8; 32] {
         let (customers, kept) = Default::default();
-        self.forget(&Forgotten {
+        self.turn_into_past(&Forgotten {
             erasure: Some(Erasure::ALL),
             covers_old_events: true,
             customers,
             kept,
         });
-        (self.model.known_sources, self.views.known_sources) = Default::default();
-        self.views.drop_summary();
-        crate::state_hash(&self.model, &self.views)
+        self.model.known_sources = Default::default();
+        self.drop_summary();
+        self.whole_hash()
     }
 }
 

@@ -19,7 +19,7 @@ use node::state;
 use node::witness::WitnessKey;
 use node::{ChapterSettings, Identity, Input, KnownHost, Members, Node, Now, Output};
 use projections::plan::firewall::{self, FirewallChange, FirewallPlan};
-use projections::projection::Folded;
+use projections::read::ReadModels;
 use thiserror::Error;
 
 use crate::chapter_worker::ChapterWorker;
@@ -274,8 +274,8 @@ impl Host {
         self.chapter_worker
             .open(disk.clone(), data.to_owned(), CLUSTER, history());
         let history = history();
-        let fold = |folded: &mut Folded, _| state::fold(&history, folded, commit, &mut |_| {});
-        let restored_state = state::restore(&history, commit, Folded::default(), others, fold);
+        let fold = |folded: &mut ReadModels, _| state::fold(&history, folded, commit, &mut |_| {});
+        let restored_state = state::restore(&history, commit, ReadModels::default(), others, fold);
         let (folded, ()) = restored_state
             .map_err(|error| BootError::Repair(format!("{:#}", error.root_cause())))?;
         let seals = history.seals()?;
@@ -291,7 +291,8 @@ impl Host {
         node.start(&mut outputs);
         // The first convergence uses the whole plan, which contains all earlier changes.
         outputs.retain(|output| !matches!(output, Output::Firewall { .. }));
-        let kernel = firewall::desired_plan(node.model(), self.id, node.model().last_accepted_at());
+        let kernel =
+            firewall::desired_plan(&node.model(), self.id, node.model().last_accepted_at());
         let peers = node.members().into_keys().collect();
         self.process = Some(Process {
             node,

@@ -48,8 +48,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             "--until is before --from; swap them".to_owned(),
         ));
     }
-    let then = (&before.folded.views, before.now);
-    let now = (&after.folded.views, after.now);
+    let then = (&before.folded, before.now);
+    let now = (&after.folded, after.now);
     let changes = api::offline::changes(then, now).context("compare the two times")?;
     match arguments.format {
         Format::Json => {

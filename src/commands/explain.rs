@@ -81,7 +81,7 @@ fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation
     require_committed(&log, Some(at), "--at")?;
     let replayed = replay(&log, Some(at))?;
     Ok(api::offline::explain(
-        &replayed.folded.views,
+        &replayed.folded,
         arguments.address,
         arguments.port,
         replayed.now,

@@ -13,7 +13,7 @@ use log_format::state::Header;
 use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
 use node::state;
-use projections::projection::Folded;
+use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -37,7 +37,7 @@ pub(super) struct Arguments {
 
 /// The state that results from replaying a log.
 pub(super) struct Replayed {
-    pub(super) folded: Folded,
+    pub(super) folded: ReadModels,
     /// The last entry that was read.
     pub(super) index: LogIndex,
     /// The time as of which views are shown: that of the last entry, or the requested one.
@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let view_json = match &arguments.view {
         None => Value::Null,
         Some(name) => {
-            let view = api::offline::view(name, &replayed.folded.views, replayed.now);
+            let view = api::offline::view(name, &replayed.folded, replayed.now);
             view.ok_or_else(|| anyhow!("there is no view '{name}'"))?
                 .context("write the view")?
         }
@@ -138,7 +138,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
             if state::has_expired_event(&envelope) {
                 return Err(expired_error(log, until, entry.index, last));
             }
-            folded.fold(entry.index, &envelope);
+            folded.evolve(entry.index, &envelope);
         }
         index = entry.index;
     }
@@ -148,12 +148,12 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
         .filter(|header| header.name.is_past)
         .and_then(|_| state::load_newest(history, &[], is_later))
     {
-        folded.views.forget(&later.views.erased_data());
-        folded.views.fill_attacks_from(&later.views.attacks);
+        folded.forget(&later.erased_data());
+        folded.fill_attacks_from(&later.attacks);
     }
     let now = match until {
         Some(Until::Time(time)) => time,
-        Some(Until::Index(_)) | None => folded.views.last_accepted_at(),
+        Some(Until::Index(_)) | None => folded.last_accepted_at(),
     };
     Ok(Replayed { folded, index, now })
 }
@@ -236,10 +236,7 @@ fn print_state_hashes(replayed: &Replayed) {
 }
 
 fn state_hash_hex(replayed: &Replayed) -> String {
-    hex(&projections::state_hash(
-        &replayed.folded.model,
-        &replayed.folded.views,
-    ))
+    hex(&replayed.folded.whole_hash())
 }
 
 /// A view that is a list. Its items are printed with whatever members they have.

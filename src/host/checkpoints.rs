@@ -17,7 +17,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use projections::projection::{Checkpoint, CheckpointError, Folded, Part, PartName, Projection};
+use projections::projection::{Checkpoint, CheckpointError, Part, PartName, Projection};
 use projections::read::ReadModels;
 use thiserror::Error;
 
@@ -98,7 +98,7 @@ pub struct Checkpoints {
 impl Checkpoints {
     /// Opens the directory and restores the checkpoints. Never fails: unreadable checkpoints are
     /// removed, and the log is replayed instead.
-    pub fn open(data: &Path) -> (Self, Folded) {
+    pub fn open(data: &Path) -> (Self, ReadModels) {
         let mut checkpoints = Self {
             data: data.to_owned(),
             database: None,
@@ -114,7 +114,7 @@ impl Checkpoints {
         let marked = fs::write(checkpoints.path(OPENING_MARKER), b"");
         if let Err(error) = marked {
             tracing::warn!(%error, "checkpoints are not used: cannot write the mark beside them");
-            return (checkpoints, Folded::default());
+            return (checkpoints, ReadModels::default());
         }
         checkpoints.database = open_database(&checkpoints.path(DIRECTORY));
         if checkpoints.database.is_none() {
@@ -126,10 +126,10 @@ impl Checkpoints {
         (checkpoints, folded)
     }
 
-    /// Writes both states into a new directory that replaces the old one: sled keeps overwritten
+    /// Writes the state into a new directory that replaces the old one: sled keeps overwritten
     /// values, in memory and on the disk, and erased data must not stay. After an error the old
     /// directory remains.
-    pub fn save(&mut self, folded: &Folded) -> Result<(), CheckpointsError> {
+    pub fn save(&mut self, folded: &ReadModels) -> Result<(), CheckpointsError> {
         let new_directory = self.path(NEW_DIRECTORY);
         let replace_error = |source| CheckpointsError::Replace {
             path: new_directory.clone(),
@@ -140,9 +140,8 @@ impl Checkpoints {
             .ok_or_else(|| CheckpointsError::Closed(new_directory.clone()))?;
         let new = Parts::of::<ReadModels>(&new_directory);
         let old = Parts::of::<ReadModels>(&self.path(DIRECTORY));
-        new.link_from(&old, &folded.views.parts());
-        write_checkpoint(&database, &new_directory, &folded.model)?;
-        write_checkpoint(&database, &new_directory, &folded.views)?;
+        new.link_from(&old, &folded.parts());
+        write_checkpoint(&database, &new_directory, folded)?;
         drop(database);
         self.database = None;
         self.discard();
@@ -164,13 +163,10 @@ impl Checkpoints {
         self
     }
 
-    /// Reads the projections' states from disk, or returns empty ones. Parts in `loaded` are
-    /// already in memory, and are shared instead of read.
-    pub fn read(&self, loaded: &[Part]) -> Folded {
-        Folded {
-            model: self.restore(loaded),
-            views: self.restore(loaded),
-        }
+    /// Reads the state from disk, or returns an empty one. Parts in `loaded` are already in
+    /// memory, and are shared instead of read.
+    pub fn read(&self, loaded: &[Part]) -> ReadModels {
+        self.restore(loaded)
     }
 
     fn restore<P: Projection>(&self, loaded: &[Part]) -> P {

@@ -1,10 +1,8 @@
 //! Applies committed entries: decodes them, folds them into the models, and turns them into changes
 //! of the firewall plan.
 //!
-//! Only this module changes the committed models. The code for each kind of event is in the package
+//! Only this module changes the committed state. The code for each kind of event is in the package
 //! `projections`.
-
-use std::sync::PoisonError;
 
 use log_format::envelope::Envelope;
 use log_format::event::{AttackEvent, Event};
@@ -137,23 +135,13 @@ impl Node {
     fn apply_envelope(&mut self, index: LogIndex, envelope: &Envelope) -> FirewallChange {
         let span = tracing::debug_span!("apply", host = %self.identity.host, %index, command_id = %envelope.command);
         let _entered = span.enter();
-        // Restored states may be at different entries, so each folds only what it lacks.
-        let (model_from, views_from) = self.restored;
-        if model_from < index {
-            self.model.evolve(index, envelope);
-        }
-        if views_from < index {
-            self.views
-                .write()
-                .unwrap_or_else(PoisonError::into_inner)
-                .evolve(index, envelope);
-        }
+        self.state.write().evolve(index, envelope);
         for recorded in &envelope.events {
             self.tracker
                 .track_event(&recorded.event, index, self.identity.host);
             log_event(&recorded.event);
         }
-        firewall::changes_of(envelope, &self.model, self.identity.host)
+        firewall::changes_of(envelope, &self.state.read(), self.identity.host)
     }
 
     /// Answers the commands that wait for the entry at `index`, which is now committed. A command
@@ -178,7 +166,7 @@ impl Node {
             if log_format::planted::is_on("provisional_not_lifted") {
                 continue;
             }
-            if !self.model.drops(source) {
+            if !self.state.read().drops(source) {
                 outputs.push(Output::LiftProvisional { source });
             }
         }

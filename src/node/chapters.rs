@@ -413,7 +413,8 @@ impl Node {
         if self.tracker.ordered.is_some() {
             return;
         }
-        let Some(cut) = self.model.chapters().get(chapter) else {
+        let state = self.state.read();
+        let Some(cut) = state.chapters().get(chapter) else {
             return;
         };
         outputs.push(Output::Seal(SealOrder {
@@ -446,7 +447,8 @@ impl Node {
     /// The seal that the log names for a chapter; `None`: the model no longer has it, and it was
     /// compared long ago.
     fn seal_in_log(&self, chapter: ChapterNumber) -> Option<Hash> {
-        let chapters = self.model.chapters();
+        let state = self.state.read();
+        let chapters = state.chapters();
         match chapters.get(chapter) {
             Some(entry) => entry.seal,
             None if Some(chapter) <= chapters.last_sealed() => {
@@ -457,7 +459,7 @@ impl Node {
     }
 
     fn order_erasure(&mut self, outputs: &mut Vec<Output>) {
-        let Some((upto, _)) = self.model.chapters().erased_upto() else {
+        let Some((upto, _)) = self.state.read().chapters().erased_upto() else {
             return;
         };
         let upto = upto
@@ -465,7 +467,7 @@ impl Node {
             .min(self.erasable_upto());
         let order = EraseOrder {
             upto,
-            covers_old_events: self.model.accounts().do_old_events_expire(),
+            covers_old_events: self.state.read().accounts().do_old_events_expire(),
         };
         if upto.get() != 0
             && (std::mem::take(&mut self.tracker.must_erase_again)
@@ -484,7 +486,8 @@ impl Node {
     /// Shortens the log: reports its new beginning to consensus, and then to the writer.
     fn shorten_log(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let erased = self
-            .model
+            .state
+            .read()
             .chapters()
             .erased_upto()
             .map_or(LogIndex::default(), |(_, last)| last);
@@ -511,7 +514,8 @@ impl Node {
         if tracker.key.is_none() {
             return Vec::new();
         }
-        let committed = self.model.chapters();
+        let state = self.state.read();
+        let committed = state.chapters();
         let chapters = speculation.chapters();
         let is_cut_pending = committed.last_cut() != chapters.last_cut();
         let stats = LogStats {
@@ -647,9 +651,10 @@ impl Node {
         let body = if let Some((switched, at)) = self.unlogged_switch() {
             submitted_at.wall = at.unwrap_or(now.wall);
             CommandBody::SwitchHost(switched)
-        } else if self.model.host_key(host) == Some(key.public()) {
+        } else if self.state.read().host_key(host) == Some(key.public()) {
             let compared = self.tracker.compared();
-            let chapters = self.model.chapters();
+            let state = self.state.read();
+            let chapters = state.chapters();
             let lacks_own_signature = |seal: &&Seal| {
                 chapters
                     .get(seal.chapter)
@@ -695,12 +700,13 @@ impl Node {
     /// submits none before its key is in the log.
     fn unlogged_switch(&self) -> Option<(HostSwitched, Option<Timestamp>)> {
         let host = self.identity.host;
-        self.model.host_key(host)?;
+        self.state.read().host_key(host)?;
         let newest = self.peers.panic_open()?;
         // A switch without a time, or from a clock that went back, is new if the log has another
         // mode for this host.
         let differs = || {
-            Some(newest).filter(|newest| newest.mode != self.model.enforcement_mode_of_host(host))
+            Some(newest)
+                .filter(|newest| newest.mode != self.state.read().enforcement_mode_of_host(host))
         };
         let Switch {
             mode,
@@ -709,7 +715,7 @@ impl Node {
             at,
             earlier: _,
         } = newest
-            .next_after(self.model.host_switched_at(host))
+            .next_after(self.state.read().host_switched_at(host))
             .or_else(differs)?
             .clone();
         Some((

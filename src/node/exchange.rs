@@ -12,7 +12,8 @@ use log_format::state::Header;
 use projections::decide::{Caller, CommandBody, Refusal};
 use projections::host_status::HostStatus;
 use projections::plan::firewall::FirewallPlan;
-use projections::projection::{Folded, Progress};
+use projections::projection::Progress;
+use projections::read::ReadModels;
 use thiserror::Error;
 
 use crate::panic_open::Switch;
@@ -85,7 +86,7 @@ pub enum Input {
         ticket: Ticket,
     },
     /// Projections that were rebuilt beside the served ones; answered by [`Output::Handover`].
-    Folded(Box<Folded>),
+    Folded(Box<ReadModels>),
     /// Asks for a linearizable read, which sees everything that was acknowledged before now;
     /// answered by [`Output::ReadReady`] or [`Output::ReadRefused`].
     Read {
@@ -110,7 +111,7 @@ pub enum Input {
         /// The seals of all chapters that this host now has, from the first on.
         seals: Vec<Seal>,
         /// A saved state at or before the snapshot's index, from which this host can continue.
-        state: Option<Box<Folded>>,
+        state: Option<Box<ReadModels>>,
     },
     /// Answers [`Housekeeping::Save`]: the state is durable. `None` if it cannot be saved now.
     Saved(Option<Header>),

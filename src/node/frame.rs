@@ -3,10 +3,8 @@
 //! and returns the old projections. The slow work of folding and hashing thus happens off the
 //! node's thread.
 
-use std::sync::PoisonError;
-
 use log_format::ids::LogIndex;
-use projections::projection::{Folded, Progress};
+use projections::read::ReadModels;
 
 use super::apply::READ_BYTES;
 use super::state::foldable;
@@ -24,26 +22,29 @@ pub enum Handover {
     Taken {
         index: LogIndex,
         /// The projections that were served before, at the same entry.
-        old: Box<Folded>,
+        old: Box<ReadModels>,
     },
     /// The rebuilt projections lag too much. The caller must fold them at least up to `applied`.
     TooFarBehind {
         applied: LogIndex,
         /// The offered projections, which are returned.
-        green: Box<Folded>,
+        green: Box<ReadModels>,
     },
 }
 
 impl Node {
     /// Reports the progress of each projection. This takes as long as hashing the states.
     pub(super) fn report_progress(&self, ticket: Ticket, outputs: &mut Vec<Output>) {
-        let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
-        let progress = [Progress::of(&self.model), Progress::of(&*views)];
+        let progress = self.state.read().progress();
         outputs.push(Output::Progress { ticket, progress });
     }
 
     /// Serves these projections from now on, if they have nearly caught up.
-    pub(super) fn swap_in_rebuilt(&mut self, mut rebuilt: Box<Folded>, outputs: &mut Vec<Output>) {
+    pub(super) fn swap_in_rebuilt(
+        &mut self,
+        mut rebuilt: Box<ReadModels>,
+        outputs: &mut Vec<Output>,
+    ) {
         let applied = self.applied;
         let lag = applied.get().checked_sub(rebuilt.applied().get());
         if lag.is_none_or(|entries| entries > MAX_LAG_ENTRIES) {
@@ -55,12 +56,7 @@ impl Node {
         if let Err(reason) = self.fold_rest(&mut rebuilt) {
             return self.halt(reason, outputs);
         }
-        std::mem::swap(&mut self.model, &mut rebuilt.model);
-        std::mem::swap(
-            &mut *self.views.write().unwrap_or_else(PoisonError::into_inner),
-            &mut rebuilt.views,
-        );
-        self.restored = (applied, applied);
+        std::mem::swap(&mut *self.state.write(), &mut *rebuilt);
         // A leader must decide against the model that it serves from now on.
         self.is_speculation_stale |= self.speculation.is_some();
         outputs.push(Output::Handover(Handover::Taken {
@@ -69,7 +65,7 @@ impl Node {
         }));
     }
 
-    fn fold_rest(&mut self, rebuilt: &mut Folded) -> Result<(), HaltReason> {
+    fn fold_rest(&mut self, rebuilt: &mut ReadModels) -> Result<(), HaltReason> {
         let mut from = rebuilt.applied().next();
         while from <= self.applied {
             let entries = self
@@ -79,7 +75,7 @@ impl Node {
             for entry in entries {
                 let index = entry.index;
                 if let Some(envelope) = foldable(&entry)? {
-                    rebuilt.fold(index, &envelope);
+                    rebuilt.evolve(index, &envelope);
                 }
                 from = index.next();
             }

@@ -40,7 +40,7 @@ impl Node {
     /// Whether an observation must be dropped. An older leader could not read it, and all later
     /// observations of this host would wait behind it.
     pub(super) fn is_too_new(&self, fact: &AttackEvent) -> bool {
-        self.model.level() < fact.kind().level()
+        self.state.read().level() < fact.kind().level()
     }
 
     /// Whether a host has reported a version that is too old to share a cluster with this one. Such

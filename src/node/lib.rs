@@ -29,6 +29,7 @@
 
 mod apply;
 pub mod chapters;
+mod committed;
 mod exchange;
 mod frame;
 mod groups;
@@ -51,7 +52,7 @@ pub mod wire;
 pub mod witness;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use consensus::core::{Core, CoreError, Effect, Input as CoreInput, Proposal, Ticket};
@@ -61,10 +62,8 @@ use log_format::ids::{
     ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term,
 };
 use log_format::time::Timestamp;
-use projections::decide::Model;
 use projections::plan::lapses::Lapses;
 use projections::plan::stalls::Stalls;
-use projections::projection::Folded;
 use projections::read::ReadModels;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
@@ -154,8 +153,7 @@ impl Randomness {
 pub struct Node {
     identity: Identity,
     core: Core,
-    model: Model,
-    views: Arc<RwLock<ReadModels>>,
+    state: committed::CommittedState,
     applied: LogIndex,
     /// The last state hash and its index: many callers may ask, and computing it reads the whole
     /// state.
@@ -166,8 +164,6 @@ pub struct Node {
     /// The index that was committed in this iteration. It is folded once the next group has been
     /// proposed.
     unfolded: Option<LogIndex>,
-    /// Up to where `model` and `views` were folded when they were restored; the two may differ.
-    restored: (LogIndex, LogIndex),
     speculation: Option<Speculation>,
     /// The requesters that wait for each uncommitted entry in this leader's log, with the entry's
     /// term.
@@ -217,13 +213,11 @@ impl Node {
         Self {
             identity,
             core,
-            model: Model::default(),
-            views: Arc::default(),
+            state: committed::CommittedState::default(),
             applied: LogIndex::new(0),
             hashed: None,
             behind: None,
             unfolded: None,
-            restored: (LogIndex::new(0), LogIndex::new(0)),
             speculation: None,
             waiting: BTreeMap::new(),
             decided: Vec::new(),
@@ -252,12 +246,12 @@ impl Node {
 
     /// The read models; a query holds the lock while it runs.
     pub fn views(&self) -> Arc<RwLock<ReadModels>> {
-        Arc::clone(&self.views)
+        self.state.share()
     }
 
-    /// The committed decision model.
-    pub fn model(&self) -> &Model {
-        &self.model
+    /// The committed model, with its views.
+    pub fn model(&self) -> RwLockReadGuard<'_, ReadModels> {
+        self.state.read()
     }
 
     /// The last entry folded.
@@ -272,15 +266,9 @@ impl Node {
     /// Restores states that were folded up to a committed entry. `open_bytes` is the size of the
     /// entries after the last cut of a chapter, as far as that is known. A shell calls this before
     /// [`Node::start`].
-    pub fn restore(&mut self, folded: Folded, open_bytes: u64) {
-        let Folded { model, views } = folded;
-        self.restored = (model.applied(), views.applied());
-        self.applied = model.applied().min(views.applied());
-        self.model = model;
-        *self
-            .views
-            .write()
-            .unwrap_or_else(std::sync::PoisonError::into_inner) = views;
+    pub fn restore(&mut self, folded: ReadModels, open_bytes: u64) {
+        self.applied = folded.applied();
+        *self.state.write() = folded;
         self.tracker.set_open_bytes(open_bytes);
     }
 
@@ -293,7 +281,7 @@ impl Node {
             host, incarnation, ..
         } = self.identity;
         self.outbox
-            .resume(self.model.acknowledged_sequence(host, incarnation));
+            .resume(self.state.read().acknowledged_sequence(host, incarnation));
         #[cfg(bug = "apply_twice_after_restart")]
         if log_format::planted::is_on("apply_twice_after_restart") {
             self.applied = LogIndex::new(self.applied.get().saturating_sub(1));
@@ -380,7 +368,7 @@ impl Node {
             }
             // A sensor-only host has no say in which hosts belong to the cluster.
             Input::Removed { by } | Input::IncarnationMismatch { by } | Input::Twin { by, .. }
-                if self.model.is_sensor_only(by) => {}
+                if self.state.read().is_sensor_only(by) => {}
             Input::Twin { by, sign } => self.halt(HaltReason::Twin { by, sign }, outputs),
             Input::Removed { by } => self.membership.removed_by(by),
             Input::IncarnationMismatch { by } => {
@@ -404,7 +392,7 @@ impl Node {
             Input::Status { status, panic_open } => self.peers.set_own_status(*status, panic_open),
             Input::Plan => {
                 let plan = projections::plan::firewall::desired_plan(
-                    &self.model,
+                    &self.state.read(),
                     self.identity.host,
                     now.wall,
                 );
@@ -442,7 +430,7 @@ impl Node {
         self.drive_consensus(CoreInput::Tick, now, outputs);
         self.ping(now, outputs);
         self.lapses
-            .record_lease_policies(self.model.compute(), now.monotonic);
+            .record_lease_policies(self.state.read().compute(), now.monotonic);
         self.stalls.record_progress(
             self.peers
                 .progress(self.applied, self.core.status().commit, now),
@@ -469,7 +457,7 @@ impl Node {
     ) {
         match message {
             // A sensor-only host never leads, so it must not pass for a leader or a candidate.
-            _ if message.is_sent_only_by_voters() && self.model.is_sensor_only(from) => {}
+            _ if message.is_sent_only_by_voters() && self.state.read().is_sensor_only(from) => {}
             PeerMessage::Raft(_) if self.is_too_old(from) => {}
             PeerMessage::Raft(message) => {
                 self.lapses.record_heard(from, now.monotonic);
@@ -572,13 +560,8 @@ impl Node {
 
     fn state_hash(&mut self, ticket: Ticket, outputs: &mut Vec<Output>) {
         let cached = self.hashed.filter(|(index, _)| *index == self.applied);
-        let (index, hash) = cached.unwrap_or_else(|| {
-            let views = self
-                .views
-                .read()
-                .unwrap_or_else(std::sync::PoisonError::into_inner);
-            (self.applied, projections::state_hash(&self.model, &views))
-        });
+        let (index, hash) =
+            cached.unwrap_or_else(|| (self.applied, self.state.read().whole_hash()));
         self.hashed = Some((index, hash));
         outputs.push(Output::StateHash {
             ticket,

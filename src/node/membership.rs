@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::PoisonError;
 
 use consensus::core::Input as CoreInput;
 use consensus::core::membership::{
@@ -82,16 +81,16 @@ impl Node {
     pub fn members(&self) -> Members {
         let status = self.core.status();
         let raft_members = status.voters.into_iter().chain(status.learners);
-        let leaving =
-            raft_members.filter(|host| self.model.host_state(*host) == Some(HostState::Removed));
+        let leaving = raft_members
+            .filter(|host| self.state.read().host_state(*host) == Some(HostState::Removed));
         let last_contact =
             |host: &HostId| self.membership.told.get(host).copied().unwrap_or_default();
         let configured = self.identity.hosts.iter().map(|known| known.host);
-        let unknown = configured.filter(|host| self.model.host_state(*host).is_none());
+        let unknown = configured.filter(|host| self.state.read().host_state(*host).is_none());
         unknown
             .map(|host| (host, Contact::default()))
             .chain(leaving.map(|host| (host, last_contact(&host))))
-            .chain(self.model.members().map(
+            .chain(self.state.read().members().map(
                 |Member {
                      host,
                      peer,
@@ -105,7 +104,7 @@ impl Node {
     /// Whether this host was removed from the cluster, according to its own log or a peer.
     pub(super) fn is_removed(&self) -> bool {
         self.membership.removed_by.is_some()
-            || self.model.host_state(self.identity.host) == Some(HostState::Removed)
+            || self.state.read().host_state(self.identity.host) == Some(HostState::Removed)
     }
 
     /// Logs once that this host was removed: its administrator would not learn it otherwise.
@@ -130,7 +129,7 @@ impl Node {
             self.membership.told.clone_from(&members);
             outputs.push(Output::Members(members));
         }
-        let changes = self.model.authority_changes();
+        let changes = self.state.read().authority_changes();
         if changes != self.membership.reported_authorities {
             self.membership.reported_authorities = changes;
             outputs.push(Output::Trust(self.trust()));
@@ -141,11 +140,12 @@ impl Node {
     pub fn trust(&self) -> Trust {
         Trust {
             added: self
-                .model
+                .state
+                .read()
                 .authorities()
                 .map(|authority| authority.certificate.to_vec())
                 .collect(),
-            retired: self.model.retired_authorities().collect(),
+            retired: self.state.read().retired_authorities().collect(),
         }
     }
 
@@ -164,13 +164,12 @@ impl Node {
                 .flatten()
                 .is_some_and(|authority_of_host| authority_of_host != *key_hash)
         };
-        let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
+        let views = self.state.read();
         let host_label = |host: HostId| match views.hosts.get(host) {
             Some(row) => format!("{host} ({})", row.name.visible()),
             None => host.to_string(),
         };
-        let users: Vec<String> = self
-            .model
+        let users: Vec<String> = views
             .members()
             .filter(|member| !uses_other_authority(&member.host))
             .map(|member| host_label(member.host))
@@ -211,7 +210,8 @@ impl Node {
             None | Some(Step::Wait) => {}
             Some(Step::Transfer { to }) => self.step_down_to(to, now, outputs),
             // A witness that demoted the last other voter could never hand the leadership on.
-            Some(Step::Change(Change::Demote(_))) if self.model.is_witness(self.identity.host) => {}
+            Some(Step::Change(Change::Demote(_)))
+                if self.state.read().is_witness(self.identity.host) => {}
             Some(Step::Change(change)) => {
                 // Pending decisions must get their positions in the log before the change.
                 self.propose_all(now, outputs);
@@ -246,10 +246,10 @@ impl Node {
     /// whose disk is nearly full is skipped, since it would hand the leadership back.
     fn successor_of_witness(&self, successors: &[HostId]) -> Option<HostId> {
         let is_eligible = |host: &HostId| {
-            self.model.host_state(*host) != Some(HostState::Removed)
+            self.state.read().host_state(*host) != Some(HostState::Removed)
                 && self.peers.disk_of(*host) != Some(DiskState::Low)
         };
-        if self.model.is_witness(self.identity.host) {
+        if self.state.read().is_witness(self.identity.host) {
             successors.iter().copied().find(is_eligible)
         } else {
             None
@@ -262,13 +262,14 @@ impl Node {
         let can_lead = |host: &HostId| self.check_can_take_over(*host, now).is_ok();
         let mut successors: Vec<_> = answering.iter().copied().filter(can_lead).collect();
         let was_tried = |host: HostId| Some(host) <= self.membership.last_successor;
-        successors.sort_by_key(|host| (self.model.is_witness(*host), was_tried(*host), *host));
+        successors
+            .sort_by_key(|host| (self.state.read().is_witness(*host), was_tried(*host), *host));
         successors
     }
 
     fn desired_members(&self, members: &log_format::wal::ConfState) -> Desired {
         let raft_members = members.voters.iter().chain(&members.learners).copied();
-        let unknown = raft_members.filter(|host| self.model.host_state(*host).is_none());
+        let unknown = raft_members.filter(|host| self.state.read().host_state(*host).is_none());
         let eligibility = |role| match role {
             HostRole::VoterCapable | HostRole::Witness => Eligibility::VoterCapable,
             HostRole::SensorOnly => Eligibility::SensorOnly,
@@ -276,7 +277,8 @@ impl Node {
         unknown
             .map(|host| (host, Eligibility::VoterCapable))
             .chain(
-                self.model
+                self.state
+                    .read()
                     .members()
                     .map(|member| (member.host, eligibility(member.role))),
             )
@@ -284,8 +286,8 @@ impl Node {
     }
 
     fn active_hosts(&self) -> BTreeSet<HostId> {
-        let active = self
-            .model
+        let state = self.state.read();
+        let active = state
             .members()
             .filter(|member| member.is_active)
             .map(|member| member.host);

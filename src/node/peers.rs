@@ -401,7 +401,7 @@ impl Node {
             .map(|heard| now.monotonic.saturating_sub(heard));
         let silence = last_heard.unwrap_or_else(|| now.monotonic.saturating_sub(peer.known_since));
         let is_marked_inactive = matches!(
-            self.model.host_state(host),
+            self.state.read().host_state(host),
             Some(HostState::Inactive { .. })
         );
         let presence = if silence < QUIET_AFTER && last_heard.is_some() {

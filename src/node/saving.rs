@@ -16,7 +16,7 @@ use log_format::state::Header;
 use log_format::time::Timestamp;
 use projections::decide::CommandBody;
 use projections::plan::firewall;
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 use crate::seal::repair::Mended;
 use crate::state::{Housekeeping, SaveOrder};
@@ -59,7 +59,7 @@ pub(super) struct Saving {
     has_more_chapters: bool,
     /// The state that came with a snapshot. It waits here until consensus has installed the
     /// snapshot.
-    fetched: Option<Box<Folded>>,
+    fetched: Option<Box<ReadModels>>,
     disputed: Option<ChapterNumber>,
 }
 
@@ -112,8 +112,8 @@ impl Node {
             true => Some(self.lacks_chapters()),
             false => self.peers.lacks_chapters(member, now),
         };
-        let others = self
-            .model
+        let state = self.state.read();
+        let others = state
             .members()
             .map(|member| member.host)
             .filter(|member| *member != host);
@@ -128,7 +128,7 @@ impl Node {
 
     /// The last chapter that this host may erase: it must still be able to start afterwards.
     pub(super) fn erasable_upto(&self) -> ChapterNumber {
-        match Feature::Expiry.is_enabled_at(self.model.level()) {
+        match Feature::Expiry.is_enabled_at(self.state.read().level()) {
             true => self
                 .saving
                 .newest
@@ -160,12 +160,13 @@ impl Node {
             outputs.push(Output::Housekeeping(Housekeeping::Mend(to_check)));
         }
         let erased = self
-            .model
+            .state
+            .read()
             .chapters()
             .erased_upto()
             .map(|(_, last)| last)
             .unwrap_or_default();
-        let covers_old = self.model.accounts().do_old_events_expire();
+        let covers_old = self.state.read().accounts().do_old_events_expire();
         let due = self
             .saving
             .newest
@@ -174,17 +175,15 @@ impl Node {
             && let Some((newest, ..)) = due
         {
             self.saving.tidied = due;
-            let views = self
-                .views
-                .read()
-                .unwrap_or_else(std::sync::PoisonError::into_inner);
+            let views = self.state.read();
             outputs.push(Output::Housekeeping(Housekeeping::Tidy(
                 newest,
                 Box::new(views.erased_data()),
             )));
         }
         let disputed = self
-            .model
+            .state
+            .read()
             .chapters()
             .states
             .disputed_chapter(self.identity.host);
@@ -200,7 +199,8 @@ impl Node {
         let commit = self.core.durable_commit();
         let seals = compared.get(..compared.partition_point(|seal| seal.last.index <= commit))?;
         let durable = seals.last()?.last.index;
-        let chapters = self.model.chapters();
+        let state = self.state.read();
+        let chapters = state.chapters();
         let interval = self.tracker.settings().retention_every.min(SAVE_EVERY);
         let cut_at = |number: u64| {
             chapters
@@ -292,12 +292,13 @@ impl Node {
             hash,
         };
         let must_announce =
-            Feature::Expiry.is_enabled_at(level) && !self.model.is_sensor_only(saved.host);
-        (must_announce && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
+            Feature::Expiry.is_enabled_at(level) && !self.state.read().is_sensor_only(saved.host);
+        (must_announce && self.state.read().chapters().states.is_unrecorded(&saved))
+            .then_some(saved)
     }
 
     /// Records that the chapters of a snapshot have arrived, some perhaps without their files.
-    pub(super) fn keep_fetched_state(&mut self, state: Option<Box<Folded>>) {
+    pub(super) fn keep_fetched_state(&mut self, state: Option<Box<ReadModels>>) {
         self.saving.fetched = state;
         self.saving.has_more_chapters = true;
     }
@@ -309,15 +310,16 @@ impl Node {
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
-        let is_ahead = |state: &Folded| self.applied < state.applied() && state.applied() <= upto;
+        let is_ahead =
+            |state: &ReadModels| self.applied < state.applied() && state.applied() <= upto;
         let Some(state) = self.saving.fetched.take().filter(|state| is_ahead(state)) else {
             return;
         };
         self.restore(*state, 0);
         let plan = firewall::desired_plan(
-            &self.model,
+            &self.state.read(),
             self.identity.host,
-            now.wall.min(self.model.last_accepted_at()),
+            now.wall.min(self.state.read().last_accepted_at()),
         );
         outputs.push(Output::Plan {
             plan,

@@ -19,7 +19,8 @@ use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::merkle::Hash;
 use log_format::state::{self, Header, Name, Reader, SavedError};
 use log_format::wal::LogEntry;
-use projections::projection::{Folded, Part};
+use projections::projection::Part;
+use projections::read::ReadModels;
 use projections::saved::{FORM, Forgotten};
 
 pub use self::start::{Origin, newest_past_state, promote_past_state, restore};
@@ -138,7 +139,7 @@ pub fn expired_at(error: &anyhow::Error) -> Option<LogIndex> {
 /// Folds the entries up to this one. `inspect` gets each entry before it is folded.
 pub fn fold<D: Disk>(
     history: &History<D>,
-    folded: &mut Folded,
+    folded: &mut ReadModels,
     upto: LogIndex,
     inspect: &mut dyn FnMut(&Envelope),
 ) -> anyhow::Result<()> {
@@ -146,7 +147,7 @@ pub fn fold<D: Disk>(
         let entry = entry.context("read committed entries")?;
         if let Some(envelope) = foldable(&entry)? {
             inspect(&envelope);
-            folded.fold(entry.index, &envelope);
+            folded.evolve(entry.index, &envelope);
         }
     }
     Ok(())
@@ -156,11 +157,11 @@ pub fn fold<D: Disk>(
 pub(crate) fn load<F: DiskFile>(
     mut reader: Reader<F>,
     loaded_parts: &[Part],
-) -> Result<(Header, Folded), SavedError> {
+) -> Result<(Header, ReadModels), SavedError> {
     if reader.header.form > FORM {
         return Err(SavedError::Newer(reader.header.name));
     }
-    let (mut folded, attacks) = Folded::from_frames(&reader.read_hashed_frames()?)?;
+    let (mut folded, attacks) = ReadModels::from_frames(&reader.read_hashed_frames()?)?;
     if !reader.header.name.is_past {
         folded.read_attacks(attacks, loaded_parts, || reader.read_frame())?;
     }
@@ -183,7 +184,7 @@ pub fn load_newest<D: Disk>(
     history: &History<D>,
     loaded_parts: &[Part],
     fits: impl Fn(&Header) -> bool,
-) -> Option<(Header, Folded)> {
+) -> Option<(Header, ReadModels)> {
     let (disk, data) = history.disk_and_data_dir();
     let mut fitting = Vec::from_iter(
         headers(history.disk_and_data_dir())
@@ -204,10 +205,10 @@ pub fn load_newest<D: Disk>(
 /// The newest whole state after `folded` and up to this entry.
 pub fn load_newer_than<D: Disk>(
     history: &History<D>,
-    folded: &Folded,
+    folded: &ReadModels,
     upto: LogIndex,
     loaded_parts: &[Part],
-) -> Option<Folded> {
+) -> Option<ReadModels> {
     let fits = |header: &Header| {
         !header.name.is_past && folded.applied() < header.last && header.last <= upto
     };
@@ -235,12 +236,11 @@ pub fn nearest_known<D: Disk>(
 /// read back as the same state, since the log before it may be erased.
 pub fn write<D: Disk>(
     history: &History<D>,
-    folded: &Folded,
+    folded: &ReadModels,
     name: Name,
     last: LogIndex,
 ) -> anyhow::Result<Header> {
     let erased = folded
-        .views
         .history
         .erased()
         .map(|erasure| erasure.last())
@@ -250,7 +250,7 @@ pub fn write<D: Disk>(
 
 fn write_as<D: Disk>(
     history: &History<D>,
-    folded: &Folded,
+    folded: &ReadModels,
     name: Name,
     last: LogIndex,
     erased: LogIndex,
@@ -274,7 +274,6 @@ fn write_as<D: Disk>(
     } else {
         Some(folded.attack_frames())
     };
-    let hash_of = |state: &Folded| projections::state_hash(&state.model, &state.views);
     let written = state::write(
         disk,
         data,
@@ -288,10 +287,10 @@ fn write_as<D: Disk>(
         if !name.is_past {
             let (_, read) = load(
                 Reader::open_staged(disk, data, name)?,
-                &folded.views.attacks.parts(),
+                &folded.attacks.parts(),
             )?;
             ensure!(
-                hash_of(&read) == hash_of(folded),
+                read.whole_hash() == folded.whole_hash(),
                 "the state is read back as another one"
             );
         }
@@ -370,7 +369,7 @@ fn save_own<D: Disk>(
         return Ok(header);
     }
     let mut folded =
-        load_newer_than(history, &Folded::default(), last, context.held).unwrap_or_default();
+        load_newer_than(history, &ReadModels::default(), last, context.held).unwrap_or_default();
     let upto = last;
     #[cfg(bug = "state_lacks_entry")]
     let upto =

@@ -385,16 +385,17 @@ impl Node {
     pub(super) fn begin_leading(&mut self, term: Term, now: Now, outputs: &mut Vec<Output>) {
         tracing::info!(%term, "leads the cluster");
         let began = (
-            self.model
+            self.state
+                .read()
                 .last_accepted_at()
-                .max(self.model.log_time(now.wall)),
+                .max(self.state.read().log_time(now.wall)),
             now.monotonic,
         );
         let next = self.core.status().last.next();
         self.speculation = Some(Speculation {
             term,
             began,
-            model: self.model.clone(),
+            model: self.state.read().model.clone(),
             next,
         });
         self.issue_own_commands(now, outputs);
@@ -454,7 +455,7 @@ impl Node {
         let mut rebuilt = Speculation {
             term,
             began,
-            model: self.model.clone(),
+            model: self.state.read().model.clone(),
             next,
         };
         for (&index, envelope) in &self.in_flight {
@@ -531,14 +532,14 @@ impl Node {
         };
         let stalled = self
             .stalls
-            .due(self.model.compute(), leader.since, leader.now);
+            .due(self.state.read().compute(), leader.since, leader.now);
         let first_defaults = speculation
             .model
             .lacks_safe_defaults()
             .then_some(Report::FirstDefaults);
         let lapsed = self
             .lapses
-            .due_reports(self.model.compute(), leader)
+            .due_reports(self.state.read().compute(), leader)
             .into_iter()
             .chain(stalled)
             .chain(first_defaults);

@@ -41,7 +41,7 @@ impl Node {
             let index = self.applied;
             return self.answer(requester, Outcome::Committed { index }, outputs);
         }
-        if self.model.is_witness(to) {
+        if self.state.read().is_witness(to) {
             let detail = format!(
                 "host {to} is a witness, which would hand the leadership on; choose another"
             );

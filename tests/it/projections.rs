@@ -183,7 +183,7 @@ fn forge_checkpoint(data: &Path, source: IpAddr) {
         if entry.index <= commit
             && let Some(envelope) = log_format::verify::decode(&entry).unwrap()
         {
-            folded.fold(entry.index, &envelope);
+            folded.evolve(entry.index, &envelope);
         }
     }
     let correct_progress = folded.progress();
@@ -207,8 +207,7 @@ fn forge_checkpoint(data: &Path, source: IpAddr) {
         }],
     };
     let index = folded.applied();
-    folded.model.evolve(index, &envelope);
-    folded.views.evolve(index, &envelope);
+    folded.evolve(index, &envelope);
     assert_ne!(folded.progress(), correct_progress);
     let (mut checkpoints, _) = Checkpoints::open(data);
     checkpoints.save(&folded).unwrap();

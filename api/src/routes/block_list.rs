@@ -164,7 +164,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     let as_of = parameters
         .as_of
-        .map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
+        .map_or_else(|| context.view(|views| views.applied()), LogIndex::new);
     let to_blocks = |views: &ReadModels, found: &Found<BlockKey>| {
         let block_context = BlockContext {
             threshold: views.settings.current().block_threshold,
@@ -223,7 +223,7 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let context = Arc::new(ReadContext::begin_after_catching_up(&mut call).await?);
     let CountriesQuery { page, per } = call.query()?;
     let page = page::parse(page, per)?;
-    let as_of = context.view(ReadModels::applied);
+    let as_of = context.view(|views| views.applied());
     let count = move |context: &ReadContext| count_by_country(context, as_of);
     let cache_key = as_of.to_string();
     let counts = context

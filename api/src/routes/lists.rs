@@ -73,7 +73,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let (sort, order) = page::parse_sort(sort.as_deref(), "-since", &SORTS)?;
     context.catch_up(as_of.map(LogIndex::new)).await?;
     let now = context.now();
-    let as_of = as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
+    let as_of = as_of.map_or_else(|| context.view(|views| views.applied()), LogIndex::new);
     let to_rows = |views: &ReadModels, found: &Found<IpNet>| {
         let rows = views.denylist.rows_of_networks(list, found, now).items;
         let items = rows

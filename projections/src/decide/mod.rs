@@ -60,7 +60,7 @@ pub use cluster::hosts::{
     Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member,
 };
 pub use cluster::join_tokens::{
-    JoinToken, JoinTokenState, MAX_JOIN_TOKEN_SECONDS, MAX_JOIN_TOKENS,
+    JoinToken, JoinTokenState, JoinTokens, MAX_JOIN_TOKEN_SECONDS, MAX_JOIN_TOKENS,
 };
 pub use cluster::license::{License, LicenseState, Licensing};
 pub use cluster::log_time::{CLOCK_TOLERANCE, Times};
@@ -80,7 +80,6 @@ pub use protection::*;
 pub use refusal_text::RefusalText;
 pub use rejection::{Refusal, Rejection};
 
-pub(crate) use cluster::join_tokens::JoinTokens;
 pub(crate) use cluster::log_time::LogTime;
 pub(crate) use protection::addresses::DeniedBy;
 

@@ -31,8 +31,8 @@ use super::{Accounts, Compute, KnownSources, Licensing, LogTime, Mail, Sessions,
 use crate::address::{NeverBlocked, canonical, special_meaning};
 use crate::erasure::Erasure;
 
-/// The state against which commands are decided. Every host keeps one of the committed log; the
-/// leader keeps another one that includes its proposals.
+/// The state against which commands are decided. Every host keeps one of the committed log, which
+/// its readers share. The leader keeps a private one that includes its proposals.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Model {
     pub(crate) addresses: Addresses,
@@ -40,20 +40,27 @@ pub struct Model {
     pub(crate) auth_failures: AuthFailures,
     pub(crate) settings: Settings,
     pub(crate) hosts: Hosts,
-    pub(crate) join_tokens: JoinTokens,
+    /// The join tokens that are not forgotten yet.
+    pub join_tokens: JoinTokens,
     pub(crate) authorities: Authorities,
     pub(crate) chapters: Chapters,
     pub(crate) dedupe: Dedupe,
     pub(crate) edits: Edits,
-    pub(crate) feeds: Feeds,
-    pub(crate) license: Licensing,
-    pub(crate) endpoints: Endpoints,
+    /// The blocklist feeds to which the cluster subscribes.
+    pub feeds: Feeds,
+    pub license: Licensing,
+    /// The names of telephone systems.
+    pub endpoints: Endpoints,
+    /// The known sources of each telephone system.
     #[serde(rename = "standing")]
-    pub(crate) known_sources: KnownSources,
-    pub(crate) sessions: Sessions,
-    pub(crate) accounts: Accounts,
-    pub(crate) mail: Mail,
-    pub(crate) compute: Compute,
+    pub known_sources: KnownSources,
+    /// The sessions of all hosts.
+    pub sessions: Sessions,
+    /// Users, roles, customers and API tokens.
+    pub accounts: Accounts,
+    /// The settings of mail, and the outbox.
+    pub mail: Mail,
+    pub compute: Compute,
     pub(crate) log_time: LogTime,
     level: Level,
     applied: LogIndex,
@@ -107,8 +114,8 @@ pub struct Overflows {
 }
 
 impl Model {
-    /// The version of the state and of the code that folds it. Raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 50;
+    /// The version of the model and the views. Raise it when a field or a fold of either changes.
+    pub(crate) const STATE_VERSION: u32 = 51;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {

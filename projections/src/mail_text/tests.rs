@@ -9,7 +9,7 @@ const NOW: Timestamp = Timestamp::from_seconds(1_695_114_564);
 
 fn views() -> ReadModels {
     let mut views = ReadModels::default();
-    "Europe/Sarajevo".clone_into(&mut views.mail.notifications.time_zone);
+    "Europe/Sarajevo".clone_into(&mut views.model.mail.notifications.time_zone);
     views
 }
 

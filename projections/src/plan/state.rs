@@ -361,7 +361,7 @@ mod tests {
         let mut views = ReadModels::default();
         history
             .iter()
-            .for_each(|event| views.accounts.evolve(event, Timestamp::ZERO));
+            .for_each(|event| views.model.accounts.evolve(event, Timestamp::ZERO));
         let saved = Collector::new(&views, Timestamp::ZERO)
             .event_for_history(enrolled(vec![[3; 32], [4; 32]]).into());
         assert_eq!(saved, Some(enrolled(vec![[4; 32]]).into()));

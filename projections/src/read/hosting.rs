@@ -27,7 +27,7 @@ impl<'a> Hosting<'a> {
     pub const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
         Self {
             views,
-            compute: &views.compute,
+            compute: &views.model.compute,
             now,
         }
     }

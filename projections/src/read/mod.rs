@@ -1,8 +1,8 @@
 //! Read models: state folded from the log for queries. They answer for any `now`, so expired rows
 //! disappear before their end is in the log.
 //!
-//! [`ReadModels`] holds all of them. Every host folds its own copy, and the copies have the same
-//! [`state_hash`] at the same entry.
+//! [`ReadModels`] holds all of them, and the model. Every host folds its own copy, and the copies
+//! have the same [`state_hash`] at the same entry.
 
 mod account_text;
 mod causes;
@@ -11,6 +11,7 @@ mod compute_text;
 mod entries;
 mod event_text;
 mod filter;
+mod fold;
 mod hosting;
 mod license_text;
 mod mail_text;
@@ -18,15 +19,12 @@ mod protection;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::Deref;
 
 use ipnet::IpNet;
 use log_format::codec::{self, StateError};
-use log_format::envelope::{Envelope, Recorded};
-use log_format::event::{
-    AttackEvent, DenylistEvent, Event, Feature, FileDigest, HostEnrolled, HostEvent,
-    MembershipEvent, Text,
-};
-use log_format::ids::{BlockId, Level, LogIndex, Position};
+use log_format::envelope::Envelope;
+use log_format::event::{AttackEvent, Event, FileDigest, Text};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -34,9 +32,9 @@ pub use crate::erasure::Erasure;
 pub use crate::moment::moment;
 pub use causes::Causes;
 pub use cluster::hosts::{HostRow, HostsView, MAX_TESTED_SYSTEMS, SystemTest};
-pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
 pub use filter::{Found, Page, TextFilter};
+pub use fold::{ModelFold, ViewFold};
 pub use hosting::{
     Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, hosts_for_servers,
     is_former_host, site_of,
@@ -71,20 +69,22 @@ pub(crate) use event_text::counted;
 pub(crate) use protection::attacks::Outline;
 pub(crate) use protection::sentence::describe_attack;
 
-use self::protection::{attacks, denylist};
+use self::protection::attacks;
 use crate::address::{NeverBlocked, canonical, special_meaning};
+use crate::decide::Model;
 use crate::decide::precedence::AddressRules;
-use crate::decide::{
-    Accounts, Compute, Endpoints, Feeds, KnownSources, Licensing, LogTime, Mail, Model, Sessions,
-    Times,
-};
 use crate::digest::hash_of_encoding;
 use crate::projection::Projection;
 
-/// The read models of the log.
+/// The state of a host: the model, and the views that only readers need.
+///
+/// It dereferences to the model, so `views.compute` is the very state that the rules read.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ReadModels {
-    /// Blocked and allowed addresses.
+    /// The model of the committed log, which is saved separately.
+    #[serde(skip)]
+    pub model: Model,
+    /// Blocked and allowed addresses, with their reasons and in order.
     pub denylist: DenylistView,
     /// The attack log, which is saved separately.
     #[serde(skip)]
@@ -98,215 +98,33 @@ pub struct ReadModels {
     /// The versions and the geo protection at the time of each attack.
     #[serde(rename = "circumstances")]
     pub attack_context: AttackContext,
-    /// The join tokens that are open.
-    pub join_tokens: JoinTokensView,
-    /// The blocklist feeds to which the cluster subscribes.
-    pub feeds: Feeds,
-    pub license: Licensing,
-    /// The names of telephone systems.
-    pub endpoints: Endpoints,
-    /// The known sources of each telephone system.
-    #[serde(rename = "standing")]
-    pub known_sources: KnownSources,
-    /// The sessions of all hosts.
-    pub sessions: Sessions,
-    /// Users, roles, customers and API tokens.
-    pub accounts: Accounts,
-    /// The settings of mail, and the outbox.
-    pub mail: Mail,
-    pub compute: Compute,
     /// Why the cluster has acted by itself.
     pub causes: Causes,
-    log_time: LogTime,
-    level: Level,
     summary: SummaryView,
-    applied: LogIndex,
-    last_accepted_at: Timestamp,
+}
+
+impl Deref for ReadModels {
+    type Target = Model;
+
+    fn deref(&self) -> &Model {
+        &self.model
+    }
 }
 
 impl ReadModels {
-    /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 48;
-
-    /// Folds one committed entry. Entries come in log order, each once.
-    pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
-        let at = envelope.accepted_at;
-        self.causes.evolve(index, envelope, &self.compute);
-        #[cfg(bug = "hash_order")]
-        if log_format::planted::is_on("hash_order") {
-            let unordered: std::collections::HashMap<u16, &Recorded> =
-                (0..=u16::MAX).zip(&envelope.events).collect();
-            for (ordinal, recorded) in unordered {
-                self.evolve_event(Position { index, ordinal }, envelope, recorded);
-            }
-            self.applied = index;
-            self.last_accepted_at = self.last_accepted_at.max(at);
-            return;
-        }
-        for (ordinal, recorded) in (0..=u16::MAX).zip(&envelope.events) {
-            self.evolve_event(Position { index, ordinal }, envelope, recorded);
-        }
-        self.attacks.forget_before(at);
-        self.notes.forget_before(at);
-        self.denylist.forget_ended_rows(at);
-        self.applied = index;
-        self.last_accepted_at = self.last_accepted_at.max(at);
-    }
-
-    fn raise_level(&mut self, level: Level) {
-        self.level = level;
-        if Feature::ChosenSettings.is_enabled_at(level) {
-            self.settings.begin_to_record_choices();
-        }
-    }
-
-    fn evolve_event(&mut self, position: Position, envelope: &Envelope, recorded: &Recorded) {
-        let index = position.index;
-        let at = envelope.accepted_at;
-        let Recorded {
-            observed_at,
-            salt: _,
-            event,
-        } = recorded;
-        self.mail.evolve(event, &self.accounts, index, at);
-        self.known_sources.evolve(event, index, at);
-        self.compute.evolve(event, envelope.command, at);
-        self.compute.update_owners(event, &mut self.accounts, at);
-        match event {
-            Event::Attack(AttackEvent::Observed(observed)) => {
-                self.attacks.push(AttackRow::new(
-                    position,
-                    at,
-                    *observed_at,
-                    envelope.origin.host,
-                    observed,
-                ));
-                self.summary.count_attack(observed.attack, at);
-            }
-            Event::Attack(AttackEvent::Noted(noted)) => {
-                let host = envelope.origin.host;
-                let observed_at = *observed_at;
-                self.notes.add(NoteRow {
-                    id: position,
-                    at,
-                    observed_at,
-                    host,
-                    noted: noted.clone(),
-                });
-            }
-            Event::Attack(AttackEvent::AuthFailuresCounted(_)) => {} // Not yet an attack.
-            Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
-            Event::Denylist(event) => {
-                let command = BlockId::new(envelope.command.get());
-                self.record_latest_block(command, event);
-                self.denylist.evolve(
-                    denylist::Entry {
-                        index,
-                        command,
-                        at,
-                        envelope,
-                    },
-                    event,
-                );
-            }
-            Event::Settings(event) => {
-                self.settings.evolve(
-                    index,
-                    at,
-                    &crate::decide::Settings::interpret_at_level(event, self.level),
-                );
-                self.feeds.apply_sealed_url(event);
-                self.attack_context
-                    .set_geo_protection(index, self.settings.current().geo.is_on);
-                self.endpoints.evolve(event, index, at);
-            }
-            Event::Host(event) => {
-                self.hosts.evolve(index, at, event);
-                self.sessions.evolve_host(event);
-                if let HostEvent::VersionsReported(reported) = event {
-                    self.attack_context.set_versions(index, reported);
-                }
-                if let HostEvent::Enrolled(HostEnrolled {
-                    host,
-                    token: Some(token),
-                    ..
-                }) = event
-                {
-                    self.join_tokens.mark_used(*token, *host);
-                }
-            }
-            Event::Chapter(event) => {
-                if let Some(erasure) = self.history.evolve(event, at) {
-                    self.erase(erasure);
-                    if Feature::Expiry.is_enabled_at(self.level) {
-                        self.forget_attackers(erasure);
-                    }
-                }
-            }
-            Event::Membership(event) => {
-                self.join_tokens.evolve(event, at);
-                self.log_time.evolve(event, at);
-                if let MembershipEvent::LevelRaised(raised) = event {
-                    self.raise_level(raised.level);
-                }
-                if let MembershipEvent::ClusterForced(forced) = event {
-                    self.hosts.promote(forced.host);
-                }
-            }
-            Event::Feed(event) => self.feeds.evolve(event, at),
-            Event::License(event) => self.license.evolve(event, at),
-            Event::Access(event) => self.sessions.evolve(event, index),
-            Event::Account(event) => {
-                self.accounts.evolve(event, at);
-                self.sessions.evolve_account(event, index);
-            }
-            Event::Mail(_) | Event::Compute(_) | Event::Erased(_) => {}
-        }
-    }
-
-    /// Removes erased attack data, even from a state that dates from before the erasure.
-    pub fn erase(&mut self, Erasure { last, until }: Erasure) {
-        self.attacks.erase_upto(last);
-        self.notes.erase_upto(last);
-        self.denylist.erase_upto(last);
-        self.known_sources.erase_upto(last);
-        self.summary.erase_upto(until);
-    }
-
-    /// Forgets the addresses of ended blocks, and the addresses that mails were about.
-    pub(crate) fn forget_attackers(&mut self, erasure: Erasure) {
-        self.summary
-            .forget_ended(&self.denylist, self.last_accepted_at);
-        self.mail.forget_attackers(erasure);
-    }
-
     pub(crate) fn drop_summary(&mut self) {
         self.summary = SummaryView::default();
     }
 
-    /// Takes the attack log out, and stops recording attacks. The rest is small, and quick to fold.
+    /// Takes the attack log out, and stops recording attacks.
     pub fn take_attacks(&mut self) -> AttackLog {
         std::mem::replace(&mut self.attacks, AttackLog::disabled())
     }
 
     /// Fills in the attacks of a past state from the attack log of a later state.
     pub fn fill_attacks_from(&mut self, later: &AttackLog) {
-        self.attacks = later.copy_until(self.applied);
-        self.attacks.forget_before(self.last_accepted_at);
-    }
-
-    fn record_latest_block(&mut self, command: BlockId, event: &DenylistEvent) {
-        match event {
-            DenylistEvent::AddressBlocked(event) => {
-                self.summary.record_block(event.source, event.block)
-            }
-            DenylistEvent::AddressDenied(event) => {
-                self.summary.record_block(event.network.addr(), command)
-            }
-            DenylistEvent::AddressReleased(_)
-            | DenylistEvent::AddressAllowed(_)
-            | DenylistEvent::AddressDelisted(_) => {}
-        }
+        self.attacks = later.copy_until(self.model.applied());
+        self.attacks.forget_before(self.model.last_accepted_at());
     }
 
     /// All rules about an address, and about one of its ports if `port` is set. The [decision
@@ -327,15 +145,6 @@ impl ReadModels {
                 is_known_source: self.known_sources.has(address, now),
                 ..self.denylist.held(address, port, now)
             },
-        }
-    }
-
-    /// The customer that owns each telephone system.
-    pub const fn owners(&self) -> crate::decide::Owners<'_> {
-        crate::decide::Owners {
-            compute: &self.compute,
-            endpoints: &self.endpoints,
-            accounts: &self.accounts,
         }
     }
 
@@ -360,32 +169,14 @@ impl ReadModels {
             .totals(&self.denylist, &self.attacks, now, latest)
     }
 
-    /// The cluster's level: which kinds of events may be written.
-    pub fn level(&self) -> Level {
-        self.level
-    }
-
-    /// The log's time when a host's clock shows `clock`. The two are equal unless the log is ahead.
-    pub fn log_time(&self, clock: Timestamp) -> Timestamp {
-        self.log_time.now(Times {
-            log: self.last_accepted_at,
-            clock,
-        })
-    }
-
-    /// The last entry folded.
-    pub fn applied(&self) -> LogIndex {
-        self.applied
-    }
-
-    /// The time of the last entry folded.
-    pub fn last_accepted_at(&self) -> Timestamp {
-        self.last_accepted_at
+    /// The fingerprint of the model and the views: equal on all hosts at equal index.
+    pub fn whole_hash(&self) -> [u8; 32] {
+        state_hash(&self.model, self)
     }
 
     /// The state as bytes, without the parts that are saved separately.
     pub(crate) fn encode(&self) -> Result<Vec<u8>, StateError> {
-        codec::encode_state(&(self, self.attacks.outline()))
+        codec::encode_state(&(&self.model, self, self.attacks.outline()))
     }
 
     /// Decodes the output of [`ReadModels::encode`]; the inner error names a missing part.
@@ -393,7 +184,9 @@ impl ReadModels {
         bytes: &[u8],
         find: &mut dyn FnMut(PartName) -> Option<Part>,
     ) -> Result<Result<Self, PartName>, StateError> {
-        let (mut views, outline): (Self, attacks::Outline) = codec::decode_state(bytes)?;
+        let (model, mut views, outline): (Model, Self, attacks::Outline) =
+            codec::decode_state(bytes)?;
+        views.model = model;
         views.rebuild_order();
         Ok(outline
             .into_attack_log(|name| find(name).ok_or(name))
@@ -403,7 +196,7 @@ impl ReadModels {
     /// Rebuilds the derived data that saved states and checkpoints omit.
     pub(crate) fn rebuild_order(&mut self) {
         self.denylist
-            .rebuild_order(self.applied, self.last_accepted_at);
+            .rebuild_order(self.model.applied(), self.model.last_accepted_at());
     }
 }
 

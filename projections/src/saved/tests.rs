@@ -18,12 +18,11 @@ fn golden(form: u32, ending: &str) -> PathBuf {
 }
 
 /// The form as text, and a state in which every field has a value.
-fn traced() -> (String, Folded) {
+fn traced() -> (String, ReadModels) {
     let mut form = Form::default();
-    let folded = Folded {
-        model: form.trace(),
-        views: form.trace(),
-    };
+    let model = form.trace();
+    let mut folded: ReadModels = form.trace();
+    folded.model = model;
     form.trace::<Outline>();
     (
         form.lines.iter().flat_map(|line| [line, "\n"]).collect(),
@@ -57,7 +56,7 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
     );
     for form in 1..=FORM {
         let opened =
-            Folded::from_frames(&frames.map(|ending| fs::read(golden(form, ending)).unwrap()));
+            ReadModels::from_frames(&frames.map(|ending| fs::read(golden(form, ending)).unwrap()));
         opened.unwrap_or_else(|error| panic!("form {form} needs a migration: {error}"));
     }
 }
@@ -71,6 +70,6 @@ fn a_state_is_read_back_as_it_was() {
         .find(|line| line.contains("optional optional") || line.contains("optional nil"));
     assert_eq!(unclear, None);
     let frames = folded.hashed_frames().unwrap();
-    let (read, _) = Folded::from_frames(&frames).unwrap();
+    let (read, _) = ReadModels::from_frames(&frames).unwrap();
     assert!(read.hashed_frames().unwrap() == frames);
 }

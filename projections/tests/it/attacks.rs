@@ -207,7 +207,7 @@ fn names() -> KnownNames {
     }
     KnownNames {
         hosts: Vec::new(),
-        endpoints: views.endpoints,
+        endpoints: views.model.endpoints,
     }
 }
 

@@ -12,8 +12,7 @@ use log_format::event::{
 use log_format::ids::{ChapterNumber, CommandId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogEntry, LogPosition};
-use projections::decide::{HOUSEKEEPING, HostState, Model};
-use projections::projection::Folded;
+use projections::decide::{HOUSEKEEPING, HostState};
 use projections::read::ReadModels;
 
 use super::observations::Observations;
@@ -30,10 +29,9 @@ pub(super) struct Ledger {
     entries: Vec<LogEntry>,
     /// The state hash after some of the entries.
     hashes: BTreeMap<LogIndex, [u8; 32]>,
-    model: Model,
     views: ReadModels,
     /// The state at the end of the last chapter.
-    chapter_end: Folded,
+    chapter_end: ReadModels,
     /// The hash of the saved state that each chapter must have.
     expected_state_hashes: BTreeMap<ChapterNumber, [u8; 32]>,
     last_accepted_at: Timestamp,
@@ -61,7 +59,7 @@ impl Ledger {
 
     /// Whether the log has removed a host.
     pub(super) fn is_removed(&self, host: HostId) -> bool {
-        self.model.host_state(host) == Some(HostState::Removed)
+        self.views.model.host_state(host) == Some(HostState::Removed)
     }
 
     pub(super) fn last(&self) -> LogIndex {
@@ -83,11 +81,10 @@ impl Ledger {
     /// sets it.
     pub(super) fn hash_at(&mut self, index: LogIndex) -> Option<[u8; 32]> {
         if index == self.last() && index.get().is_multiple_of(COMPARED_EVERY) {
-            let model = &self.model;
             let views = &self.views;
             self.hashes
                 .entry(index)
-                .or_insert_with(|| projections::state_hash(model, views));
+                .or_insert_with(|| views.whole_hash());
         }
         self.hashes.get(&index).copied()
     }
@@ -163,7 +160,7 @@ impl Ledger {
 
     /// The newest chapter whose attacks were erased, and its last entry.
     pub(super) fn erased_upto(&self) -> Option<(ChapterNumber, LogIndex)> {
-        self.model.chapters().erased_upto()
+        self.views.model.chapters().erased_upto()
     }
 
     /// The entry that last erased attacks.
@@ -194,7 +191,7 @@ impl Ledger {
                 .envelopes_after(folded.applied())
                 .take_while(|(index, _)| *index <= cut.last);
             for (index, envelope) in entries {
-                folded.fold(index, &envelope);
+                folded.evolve(index, &envelope);
             }
             let frames = folded
                 .hashed_frames()
@@ -275,22 +272,19 @@ impl Ledger {
                 self.erased_at = index;
             }
         }
-        self.model.evolve(index, envelope);
         self.views.evolve(index, envelope);
         Ok(())
     }
 
     /// The state hash of models that are rebuilt from the whole log.
     pub(super) fn rebuilt_state_hash(&self) -> [u8; 32] {
-        let mut model = Model::default();
         let mut views = ReadModels::default();
         for entry in &self.entries {
             if let Ok(Some(envelope)) = decode_envelope(entry) {
-                model.evolve(entry.index, &envelope);
                 views.evolve(entry.index, &envelope);
             }
         }
-        projections::state_hash(&model, &views)
+        views.whole_hash()
     }
 }
 

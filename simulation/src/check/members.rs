@@ -18,9 +18,9 @@ pub(crate) struct Quorum {
 impl Quorum {
     pub(crate) fn of(node: &Node) -> Self {
         let status = node.consensus();
-        let members = node.model().members();
-        let capable = node
-            .model()
+        let model = node.model();
+        let members = model.members();
+        let capable = model
             .members()
             .filter(|member| member.role == HostRole::VoterCapable);
         Self {

@@ -253,7 +253,7 @@ impl Checks {
         self.read_applied(id, host, applied)?;
         self.compare_state(id, node)?;
         let watched = self.watched_process(id, host.process_id());
-        watched.protection.check(id, node.model())
+        watched.protection.check(id, &node.model())
     }
 
     fn watched_process(&mut self, id: HostId, process_id: ProcessId) -> &mut Watched {
@@ -442,11 +442,7 @@ fn entries_on_disk(
 }
 
 fn state_hash(node: &Node) -> [u8; 32] {
-    let views = node.views();
-    let views = views
-        .read()
-        .unwrap_or_else(std::sync::PoisonError::into_inner);
-    projections::state_hash(node.model(), &views)
+    node.model().whole_hash()
 }
 
 /// The envelope of an entry. Consensus's own entries have none.

@@ -176,7 +176,7 @@ impl Protection {
         let (Some(node), Some(kernel)) = (host.node(), host.kernel()) else {
             return Ok(());
         };
-        let model = node.model();
+        let model = &node.model().model;
         let now = model.last_accepted_at();
         let desired = without_expired_blocks(firewall::desired_plan(model, id, now), now);
         let kernel = without_expired_blocks(kernel.clone(), now);

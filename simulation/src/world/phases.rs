@@ -229,7 +229,8 @@ impl World {
             let Some(node) = host.node() else {
                 return false;
             };
-            let chapters = node.model().chapters();
+            let model = node.model();
+            let chapters = model.chapters();
             let erase_before = host.now(self.now).wall.before(ERASURE_AGE);
             let erased = chapters.erased_upto();
             let is_due = chapters.iter().any(|(chapter, record)| {

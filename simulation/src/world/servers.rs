@@ -57,11 +57,13 @@ impl World {
         let cut = pairs
             .filter(|(from, to)| from != to && !self.network.can_connect(now, *from, *to))
             .collect();
-        let states = nodes
+        let models = Vec::from_iter(nodes.iter().map(|(host, node)| (host.id, node.model())));
+        let states = models
             .iter()
-            .map(|(host, node)| (host.id, node.model().compute()))
+            .map(|(host, model)| (*host, model.compute()))
             .collect();
         let requests = site.step(&StepContext { now, states, cut })?;
+        drop(models);
         let leaders = nodes
             .iter()
             .filter(|(_, node)| node.consensus().role == Role::Leader);

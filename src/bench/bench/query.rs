@@ -196,7 +196,7 @@ fn known_names() -> KnownNames {
     views.evolve(LogIndex::new(1), &envelope);
     KnownNames {
         hosts: Vec::new(),
-        endpoints: views.endpoints,
+        endpoints: views.model.endpoints,
     }
 }
 

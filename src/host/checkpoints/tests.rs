@@ -14,8 +14,8 @@ use projections::decide::{Caller, Command, CommandBody, Decision, decide};
 use super::*;
 
 /// Builds projections with this many blocked addresses.
-fn state_with_blocks(blocks: u32) -> Folded {
-    let mut folded = Folded::default();
+fn state_with_blocks(blocks: u32) -> ReadModels {
+    let mut folded = ReadModels::default();
     for number in 1..=blocks {
         let source = IpAddr::from((0x5000_0000 + number).to_be_bytes());
         let body = CommandBody::BlockAddress {
@@ -43,14 +43,13 @@ fn state_with_blocks(blocks: u32) -> Folded {
             panic!("refused")
         };
         let envelope = command.envelope(events, &folded.model, at, &mut Salt::default);
-        folded.fold(folded.model.applied().next(), &envelope);
+        folded.evolve(folded.model.applied().next(), &envelope);
     }
     folded
 }
 
-fn have_same_state(one: &Folded, other: &Folded) -> bool {
-    projections::state_hash(&one.model, &one.views)
-        == projections::state_hash(&other.model, &other.views)
+fn have_same_state(one: &ReadModels, other: &ReadModels) -> bool {
+    one.whole_hash() == other.whole_hash()
 }
 
 #[test]
@@ -98,7 +97,7 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     fs::remove_dir_all(&path).expect("it is deleted");
     assert!(have_same_state(
         &Checkpoints::open(&data.0).1,
-        &Folded::default()
+        &ReadModels::default()
     ));
     save();
     let length = fs::metadata(path.join("db")).expect("sled's file").len();
@@ -109,13 +108,13 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     .expect("it is damaged");
     assert!(have_same_state(
         &Checkpoints::open(&data.0).1,
-        &Folded::default()
+        &ReadModels::default()
     ));
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
     fs::write(&path, b"a file").expect("a file stands there");
     let (mut checkpoints, restored) = Checkpoints::open(&data.0);
-    assert!(have_same_state(&restored, &Folded::default()));
+    assert!(have_same_state(&restored, &ReadModels::default()));
     checkpoints.save(&state).expect("it is written");
 }
 
@@ -130,7 +129,7 @@ fn a_start_that_died_while_opening_is_not_repeated() {
     fs::write(data.0.join(OPENING_MARKER), b"").expect("the mark stands");
     assert!(have_same_state(
         &Checkpoints::open(&data.0).1,
-        &Folded::default()
+        &ReadModels::default()
     ));
     assert!(!data.0.join(OPENING_MARKER).exists());
 }
@@ -166,9 +165,9 @@ fn a_new_directory_holds_nothing_of_the_old_one() {
 }
 
 /// Folds entries of a thousand attacks each. Each attack's line contains the number of its entry.
-fn fold_attacks(folded: &mut Folded, entries: u32) {
+fn fold_attacks(folded: &mut ReadModels, entries: u32) {
     for _ in 0..entries {
-        let index = folded.views.applied().next();
+        let index = folded.applied().next();
         let attack = AttackObserved {
             source: IpAddr::from([192, 0, 2, 1]),
             source_port: 5_071,
@@ -193,8 +192,8 @@ fn fold_attacks(folded: &mut Folded, entries: u32) {
     }
 }
 
-fn fold_events(folded: &mut Folded, events: Vec<Event>) {
-    let index = folded.views.applied().next();
+fn fold_events(folded: &mut ReadModels, events: Vec<Event>) {
+    let index = folded.applied().next();
     let at = Timestamp::from_seconds(1_000 + index.get());
     let recorded = |event| Recorded {
         observed_at: at,
@@ -211,7 +210,7 @@ fn fold_events(folded: &mut Folded, events: Vec<Event>) {
         accepted_at: at,
         events: events.into_iter().map(recorded).collect(),
     };
-    folded.fold(index, &envelope);
+    folded.evolve(index, &envelope);
 }
 
 fn part_files(data: &Path) -> Vec<PathBuf> {
@@ -247,16 +246,13 @@ fn most_attacks_are_written_once_and_read_again() {
         (part_files(&data.0).len(), Some(modified_at(first))),
         (2, at)
     );
-    assert!(have_same_state(
-        &checkpoints.read(&folded.views.parts()),
-        &folded
-    ));
+    assert!(have_same_state(&checkpoints.read(&folded.parts()), &folded));
     drop(checkpoints);
     assert!(have_same_state(&Checkpoints::open(&data.0).1, &folded));
     fs::write(first, b"damaged").expect("it is damaged");
     let (mut checkpoints, restored) = Checkpoints::open(&data.0);
     assert_eq!(
-        restored.views.applied(),
+        restored.applied(),
         LogIndex::default(),
         "replayed from the log instead"
     );

@@ -20,7 +20,7 @@ use log_format::wal::{
 use log_format::{chapter, verify};
 use node::state;
 use projections::decide::Model;
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 /// The author that the log records for a recovery. Anyone who can write to the host's files can run
 /// one.
@@ -55,7 +55,7 @@ impl ReplayedLog {
         let advice =
             "read the log; if another host has the damaged part, start this host to repair it";
         let mut folded =
-            state::load_newer_than(&history, &Folded::default(), last, &[]).unwrap_or_default();
+            state::load_newer_than(&history, &ReadModels::default(), last, &[]).unwrap_or_default();
         let mut result = state::fold(&history, &mut folded, last, &mut |_| {});
         let mut attacks_lost_upto = None;
         if result.as_ref().err().and_then(state::expired_at).is_some()

@@ -264,12 +264,8 @@ impl Reads for ApiBackend {
                 .checkpoint_status
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner);
-            let with_checkpoints = progress.into_iter().zip(status.saved);
-            Some(
-                with_checkpoints
-                    .map(|(progress, saved)| projection_view(progress, saved, lag, &status))
-                    .collect(),
-            )
+            let view = |progress| projection_view(progress, status.saved, lag, &status);
+            Some(progress.into_iter().map(view).collect())
         }
         .boxed()
     }

@@ -25,7 +25,7 @@ use node::seal::repair::{first_checked, repair};
 use node::state::{self, Origin, Rewrite};
 use node::witness::WitnessKey;
 use node::{Identity, KnownHost, Node, Output, sequence_before_start};
-use projections::projection::Folded;
+use projections::read::ReadModels;
 use tokio::runtime::Runtime;
 
 use super::clocks::Clocks;
@@ -51,8 +51,8 @@ pub(crate) struct RestoredHost {
     /// The node, with all committed entries applied.
     pub(crate) node: Node,
     pub(crate) checkpoints: Checkpoints,
-    /// The last entry in the checkpoints of the decision model and the read models.
-    pub(crate) saved: [LogIndex; 2],
+    /// The last entry in the checkpoint.
+    pub(crate) saved: LogIndex,
 }
 
 impl RestoredHost {
@@ -251,20 +251,20 @@ fn restore_state(
     log: &WalReader<StdDisk>,
     repair_sources: &mut PeerRepairSources<'_>,
     clocks: &Clocks,
-) -> anyhow::Result<(Checkpoints, [LogIndex; 2])> {
+) -> anyhow::Result<(Checkpoints, LogIndex)> {
     let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
-    let checkpoint_index = folded.farthest();
+    let checkpoint_index = folded.applied();
     let commit = node.consensus().commit;
     refuse_truncated_log(&config.data, checkpoint_index, log.last().index)?;
     if commit < checkpoint_index {
         tracing::warn!(ahead = %checkpoint_index, %commit, "checkpoints are ahead of the committed log; starting without them");
         checkpoints = checkpoints.cleared();
-        folded = Folded::default();
+        folded = ReadModels::default();
     }
-    let saved = [folded.model.applied(), folded.views.applied()];
+    let saved = folded.applied();
     let history = history(&config.data, log);
     let fold =
-        |folded: &mut Folded, origin| fold_and_save(&history, commit, folded, origin, clocks);
+        |folded: &mut ReadModels, origin| fold_and_save(&history, commit, folded, origin, clocks);
     let (folded, summary) =
         state::restore(&history, commit, folded, repair_sources, fold).context("fold the log")?;
     node.restore(folded, summary.open_bytes);
@@ -278,7 +278,7 @@ fn restore_state(
 fn fold_and_save(
     history: &History<StdDisk>,
     commit: LogIndex,
-    folded: &mut Folded,
+    folded: &mut ReadModels,
     origin: Origin,
     clocks: &Clocks,
 ) -> anyhow::Result<fold::FoldSummary> {
@@ -316,14 +316,7 @@ fn fold_and_save(
             },
             last,
         )
-        .and_then(|_| {
-            state::tidy(
-                history,
-                chapter,
-                &folded.views.erased_data(),
-                Rewrite::Whole,
-            )
-        });
+        .and_then(|_| state::tidy(history, chapter, &folded.erased_data(), Rewrite::Whole));
         if let Err(error) = saved {
             tracing::warn!(%chapter, error = format!("{error:#}"), "cannot save the state on the way");
         }

@@ -203,8 +203,8 @@ pub(crate) fn naming(feeds: &[LoadedFeed], address: IpAddr) -> Vec<FeedListing> 
 
 #[derive(Debug, Default)]
 pub(crate) struct CheckpointStatus {
-    /// The last entry in the checkpoints of the decision model and of the read models.
-    pub(crate) saved: [LogIndex; 2],
+    /// The last entry in the checkpoint.
+    pub(crate) saved: LogIndex,
     /// The number of rebuilds since the host's start.
     pub(crate) rebuilds: u64,
     /// The last folded entry of the current rebuild.

@@ -12,7 +12,7 @@ use log_format::disk::Disk;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::state::{Header, Name};
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 use super::{expired_at, load_newer_than, load_newest, write};
 use crate::HaltReason;
@@ -32,17 +32,17 @@ pub enum Origin {
 pub fn restore<D: Disk, T>(
     history: &History<D>,
     commit: LogIndex,
-    checkpoint: Folded,
+    checkpoint: ReadModels,
     repair_sources: &mut dyn RepairSources,
-    mut fold: impl FnMut(&mut Folded, Origin) -> anyhow::Result<T>,
-) -> anyhow::Result<(Folded, T)> {
+    mut fold: impl FnMut(&mut ReadModels, Origin) -> anyhow::Result<T>,
+) -> anyhow::Result<(ReadModels, T)> {
     let mut fold_from =
-        |mut folded: Folded, origin| fold(&mut folded, origin).map(|summary| (folded, summary));
+        |mut folded: ReadModels, origin| fold(&mut folded, origin).map(|summary| (folded, summary));
     let newest_local =
-        || load_newer_than(history, &Folded::default(), commit, &[]).unwrap_or_default();
+        || load_newer_than(history, &ReadModels::default(), commit, &[]).unwrap_or_default();
     let first_attempt = match load_newer_than(history, &checkpoint, commit, &[]) {
         Some(saved) => fold_from(saved, Origin::Log),
-        None if checkpoint.farthest() == LogIndex::default() => fold_from(checkpoint, Origin::Log),
+        None if checkpoint.applied() == LogIndex::default() => fold_from(checkpoint, Origin::Log),
         None => fold_from(checkpoint, Origin::Checkpoint),
     };
     let Err(error) = first_attempt else {
@@ -91,7 +91,7 @@ pub fn restore<D: Disk, T>(
 pub fn newest_past_state<D: Disk>(
     history: &History<D>,
     upto: LogIndex,
-) -> Option<(Header, Folded)> {
+) -> Option<(Header, ReadModels)> {
     load_newest(history, &[], |header| {
         header.name.is_past && header.last <= upto
     })
@@ -102,7 +102,7 @@ pub fn newest_past_state<D: Disk>(
 pub fn promote_past_state<D: Disk>(
     history: &History<D>,
     header: &Header,
-    past: &Folded,
+    past: &ReadModels,
 ) -> anyhow::Result<()> {
     tracing::error!(state = %header.name, "the newest saved states are lost; the attacks before this one are gone");
     write(

@@ -86,7 +86,7 @@ fn convert_to_past_state<D: Disk>(
 ) -> anyhow::Result<()> {
     let (disk, data) = history.disk_and_data_dir();
     let (header, mut folded) = load(Reader::open(disk, data, name)?, &[])?;
-    folded.forget(forgotten);
+    folded.turn_into_past(forgotten);
     write_as(
         history,
         &folded,

@@ -6,7 +6,7 @@ use log_format::event::{Event, Feature};
 use log_format::history::History;
 use log_format::ids::LogIndex;
 use log_format::state::{self, Header, Reader, SavedError};
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 use super::{expired_at, fold, load};
 
@@ -26,7 +26,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
     let (disk, data) = history.disk_and_data_dir();
     let mut verified = Verified::default();
     let mut whole_headers = Vec::new();
-    let mut folded = Folded::default();
+    let mut folded = ReadModels::default();
     let mut is_whole = true;
     for name in state::list(disk, data)? {
         let (header, saved) =
@@ -97,10 +97,9 @@ fn has_all_attacks(header: &Header) -> bool {
     !header.name.is_past && Feature::Expiry.is_enabled_at(header.level)
 }
 
-fn is_same(folded: Folded, saved: &Folded, with_attacks: bool) -> bool {
-    let hash = |state: &Folded| projections::state_hash(&state.model, &state.views);
+fn is_same(folded: ReadModels, saved: &ReadModels, with_attacks: bool) -> bool {
     if with_attacks {
-        hash(&folded) == hash(saved)
+        folded.whole_hash() == saved.whole_hash()
     } else {
         folded.lasting_hash() == saved.clone().lasting_hash()
     }

@@ -8,7 +8,7 @@ fn rebuilt_projections_are_served_and_equal_the_old_ones_at_the_same_entry() {
     let Outcome::Committed { index } = cluster.submit(ONE, id(1), block("192.0.2.1")) else {
         panic!("one host is a majority")
     };
-    let (at, old) = cluster.hand_over(ONE, Folded::default());
+    let (at, old) = cluster.hand_over(ONE, ReadModels::default());
     assert_eq!((at, old.applied()), (index, index));
     let progress = cluster.progress(ONE);
     assert_eq!(progress, old.progress());
@@ -25,10 +25,7 @@ fn a_state_that_is_not_the_fold_of_the_log_is_given_back_and_a_leader_decides_by
     let Outcome::Committed { .. } = cluster.submit(ONE, id(1), block("192.0.2.1")) else {
         panic!("one host is a majority")
     };
-    let mut wrong = Folded::default();
-    cluster.node(ONE).model().clone_into(&mut wrong.model);
-    let (_, right) = cluster.hand_over(ONE, Folded::default());
-    wrong.views = right.views.clone();
+    let mut wrong = cluster.node(ONE).model().clone();
     let by = Actor::Administrator(Text::new(b"ana"));
     let address: std::net::IpAddr = "192.0.2.1".parse().expect("an address");
     let released = log_format::event::AddressReleased {
@@ -57,7 +54,7 @@ fn a_state_that_is_not_the_fold_of_the_log_is_given_back_and_a_leader_decides_by
         "the wrong state is served"
     );
 
-    let (_, replaced) = cluster.hand_over(ONE, Folded::default());
+    let (_, replaced) = cluster.hand_over(ONE, ReadModels::default());
     let [decisions, views] = cluster.progress(ONE);
     assert_ne!(replaced.progress()[0].state_hash, decisions.state_hash);
     assert_eq!(replaced.progress()[1], views);
@@ -108,7 +105,7 @@ impl Cluster {
         outputs
     }
 
-    fn hand_over(&mut self, host: HostId, green: Folded) -> (LogIndex, Folded) {
+    fn hand_over(&mut self, host: HostId, green: ReadModels) -> (LogIndex, ReadModels) {
         let mut outputs = self.outputs(host, Input::Folded(Box::new(green)));
         match outputs.pop() {
             Some(Output::Handover(Handover::Taken { index, old })) => (index, *old),

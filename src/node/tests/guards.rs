@@ -17,7 +17,7 @@ fn new_events_wait_until_every_host_reads_them() {
     let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let answer = |cluster: &Cluster| {
         let leader = cluster.node(cluster.leader());
-        leader.refuse_if_level_lacking(leader.model(), NEXT_LEVEL)
+        leader.refuse_if_level_lacking(&leader.model(), NEXT_LEVEL)
     };
     assert_eq!(
         answer(&cluster),
@@ -138,11 +138,8 @@ fn an_observation_above_the_level_of_the_log_is_dropped_and_holds_up_no_attack()
     assert!(cluster.verdict(THREE, "192.0.2.1").drops());
     cluster.give(TWO, report(2));
     cluster.pass(Duration::from_secs(1));
-    let pairs = cluster
-        .node(THREE)
-        .model()
-        .known_sources()
-        .pairs(at(cluster.now).wall);
+    let model = cluster.node(THREE).model().clone();
+    let pairs = model.known_sources().pairs(at(cluster.now).wall);
     assert_eq!(
         pairs
             .map(|pair| pair.source.to_string())

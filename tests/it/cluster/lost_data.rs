@@ -7,7 +7,7 @@ use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
 use log_format::verify::{LogView, decode};
 use palisade::checkpoints::Checkpoints;
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 use super::Cluster;
 use super::membership::{issue_token, remove_host};
@@ -130,16 +130,16 @@ fn a_host_with_a_truncated_log_refuses_to_start() {
 fn save_checkpoint_ahead_of_log(data: &std::path::Path) -> LogIndex {
     let log = LogView::open(&StdDisk, data).unwrap();
     let last = log.history().wal().last().index;
-    let mut folded = Folded::default();
+    let mut folded = ReadModels::default();
     let mut last_envelope = None;
     for entry in log.entries(LogIndex::new(1)) {
         let entry = entry.unwrap();
         if let Some(envelope) = decode(&entry).unwrap() {
-            folded.fold(entry.index, &envelope);
+            folded.evolve(entry.index, &envelope);
             last_envelope = Some(envelope);
         }
     }
-    folded.fold(last.next(), &last_envelope.unwrap());
+    folded.evolve(last.next(), &last_envelope.unwrap());
     let (mut checkpoints, _) = Checkpoints::open(data);
     checkpoints.save(&folded).unwrap();
     last

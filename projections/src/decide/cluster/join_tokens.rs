@@ -68,13 +68,25 @@ pub enum JoinTokenState {
 
 /// All tokens that are not forgotten yet.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct JoinTokens {
+pub struct JoinTokens {
     by_id: BTreeMap<JoinTokenId, JoinToken>,
 }
 
 impl JoinTokens {
-    pub(crate) fn get(&self, token: JoinTokenId) -> Option<JoinToken> {
+    /// Looks up a token, even a used, revoked or expired one.
+    pub fn get(&self, token: JoinTokenId) -> Option<JoinToken> {
         self.by_id.get(&token).copied()
+    }
+
+    /// The tokens that are valid at `now`, in order of their names.
+    pub fn valid_at(&self, now: Timestamp) -> impl Iterator<Item = (JoinTokenId, JoinToken)> {
+        let now = Times {
+            log: now,
+            clock: now,
+        };
+        self.iter().filter(move |(_, token)| {
+            token.state == JoinTokenState::Open && !token.has_expired(now)
+        })
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (JoinTokenId, JoinToken)> {

@@ -1,4 +1,3 @@
-//! Read models of the cluster itself: its hosts and its join tokens.
+//! Read models of the cluster itself.
 
 pub(super) mod hosts;
-pub(super) mod join_tokens;

@@ -21,7 +21,6 @@ use projections::decide::{
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::routing::claims;
 use projections::plan::stalls::{Progress, Stalls};
-use projections::projection::Folded;
 use projections::read::ReadModels;
 
 use crate::host::address_of;
@@ -679,21 +678,16 @@ impl Cluster {
     /// Saves and reloads the state as a restart does, so that the rules are also judged on a saved
     /// state.
     fn save_and_reload(&mut self) {
-        let folded = Folded {
-            model: std::mem::take(&mut self.model),
-            views: std::mem::take(&mut self.views),
-        };
+        let folded = std::mem::take(&mut self.views);
         let reloaded = folded
             .hashed_frames()
-            .and_then(|frames| Folded::from_frames(&frames));
+            .and_then(|frames| ReadModels::from_frames(&frames));
         let reloaded = reloaded.map(|(reloaded, _)| reloaded).unwrap_or_default();
         assert!(
             reloaded.progress() == folded.progress(),
             "a saved state is read back as another one"
         );
-        Folded {
-            model: self.model,
-            views: self.views,
-        } = reloaded;
+        self.model = reloaded.model.clone();
+        self.views = reloaded;
     }
 }

@@ -22,7 +22,8 @@ use log_format::disk::StdDisk;
 use log_format::history::History;
 use log_format::ids::LogIndex;
 use node::{Handover, Input, state};
-use projections::projection::{Folded, Part, Progress};
+use projections::projection::{Part, Progress};
+use projections::read::ReadModels;
 
 use super::fold;
 use crate::checkpoints::Checkpoints;
@@ -91,7 +92,7 @@ pub(crate) fn channel() -> (CommandReceiver, CheckpointHandle) {
 /// What the thread starts with.
 pub(crate) struct CheckpointSetup {
     pub(crate) checkpoints: Checkpoints,
-    pub(crate) saved: [LogIndex; 2],
+    pub(crate) saved: LogIndex,
     pub(crate) host: Arc<HostHandle>,
     pub(crate) durable: DurableCommit,
 }
@@ -116,7 +117,6 @@ pub(crate) fn start(
     } = checkpoint_setup;
     let history = host.history();
     checkpoint_status(&host.state).saved = saved;
-    let saved = saved.into_iter().min().unwrap_or_default();
     let writer = CheckpointWorker {
         checkpoints,
         history,
@@ -203,8 +203,7 @@ impl CheckpointWorker {
         match self.checkpoints.save(&folded) {
             Ok(()) => {
                 tracing::debug!(%upto, "wrote a checkpoint");
-                checkpoint_status(&self.host.state).saved =
-                    [folded.model.applied(), folded.views.applied()];
+                checkpoint_status(&self.host.state).saved = folded.applied();
             }
             Err(error) => {
                 tracing::warn!(
@@ -224,7 +223,7 @@ impl CheckpointWorker {
 
     fn fold(
         &self,
-        folded: &mut Folded,
+        folded: &mut ReadModels,
         upto: LogIndex,
         report: impl Fn(LogIndex),
     ) -> anyhow::Result<()> {
@@ -283,7 +282,8 @@ impl CheckpointWorker {
     ) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
         let report_progress = |index| checkpoint_status(&host.state).rebuild = Some(index);
-        let saved = state::load_newer_than(&self.history, &Folded::default(), self.applied(), &[]);
+        let saved =
+            state::load_newer_than(&self.history, &ReadModels::default(), self.applied(), &[]);
         let mut rebuilt = Box::new(saved.unwrap_or_default());
         self.fold(&mut rebuilt, self.applied(), report_progress)
             .context("fold chapters and log")?;
@@ -325,7 +325,7 @@ fn await_driver_answer(commands: &Receiver<Command>) -> anyhow::Result<Handover>
 }
 
 /// Names the live projections whose state differs from a fresh fold of the log at this entry.
-fn differing_projections(index: LogIndex, served: &Folded, folded: &Folded) -> Vec<String> {
+fn differing_projections(index: LogIndex, served: &ReadModels, folded: &ReadModels) -> Vec<String> {
     let mut differed = Vec::new();
     for (served, folded) in served.progress().into_iter().zip(folded.progress()) {
         let Progress { state_hash, .. } = served;

@@ -1,8 +1,8 @@
 //! Folds log entries into the projections, outside the driver.
 //!
 //! ```text
-//!  at a start:         log, chapters ──thread: read, decode──> blocks ─┬─> thread: read models
-//!                                                                      └─> decision model
+//!  at a start:         log, chapters ──thread: read, decode──> blocks ─┬─> thread: views
+//!                                                                      └─> model
 //!  beside a busy host: the same, one after the other, on one thread
 //! ```
 
@@ -17,7 +17,6 @@ use log_format::event::{ChapterCut, ChapterEvent, Event};
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, LogIndex};
 use node::state::foldable;
-use projections::projection::{Folded, Projection};
 use projections::read::ReadModels;
 
 /// The size of one block of entries. It has some hundred events, so that passing blocks between
@@ -43,7 +42,7 @@ pub(crate) struct FoldSummary {
 /// does nothing else. It stops at the end of a chapter if `may_stop` says so there.
 pub(crate) fn fold_in_parallel<D: Disk>(
     history: &History<D>,
-    folded: &mut Folded,
+    folded: &mut ReadModels,
     upto: LogIndex,
     may_stop: &(dyn Fn() -> bool + Sync),
     mut report: impl FnMut(LogIndex),
@@ -52,7 +51,7 @@ pub(crate) fn fold_in_parallel<D: Disk>(
     if upto <= from {
         return Ok(FoldSummary::default());
     }
-    let Folded { model, views } = folded;
+    let (mut model, mut views) = folded.split();
     let (to_model, for_model) = sync_channel::<Arc<Block>>(MAX_QUEUED_BLOCKS);
     let (to_views, for_views) = sync_channel::<Arc<Block>>(MAX_QUEUED_BLOCKS);
     thread::scope(|scope| {
@@ -64,12 +63,20 @@ pub(crate) fn fold_in_parallel<D: Disk>(
         let reading = thread::Builder::new()
             .name("fold-read".to_owned())
             .spawn_scoped(scope, reading)?;
-        let fold_views = move || for_views.iter().for_each(|block| fold_block(views, &block));
+        let fold_views = move || {
+            for block in &for_views {
+                for (index, envelope) in block.iter() {
+                    views.evolve(*index, envelope);
+                }
+            }
+        };
         let fold_views = thread::Builder::new()
             .name("fold-views".to_owned())
             .spawn_scoped(scope, fold_views)?;
         for block in &for_model {
-            fold_block(model, &block);
+            for (index, envelope) in block.iter() {
+                model.evolve(*index, envelope);
+            }
             if let Some((index, _)) = block.last() {
                 report(*index);
             }
@@ -86,45 +93,22 @@ pub(crate) fn fold_in_parallel<D: Disk>(
 /// Folds up to this entry on the calling thread, and reports its progress.
 pub(crate) fn fold_on_this_thread<D: Disk>(
     history: &History<D>,
-    folded: &mut Folded,
+    folded: &mut ReadModels,
     upto: LogIndex,
     report: impl Fn(LogIndex),
 ) -> anyhow::Result<FoldSummary> {
     read_blocks(history, folded.applied(), upto, &|| false, |block| {
-        fold_block(&mut folded.model, &block);
-        fold_block(&mut folded.views, &block);
+        for (index, envelope) in &block {
+            folded.evolve(*index, envelope);
+        }
         report(folded.applied());
     })
-}
-
-/// Folds only the read models up to this entry, on the calling thread.
-pub(crate) fn fold_read_models<D: Disk>(
-    history: &History<D>,
-    views: &mut ReadModels,
-    upto: LogIndex,
-    report: impl Fn(LogIndex),
-) -> anyhow::Result<()> {
-    read_blocks(history, views.applied(), upto, &|| false, |block| {
-        fold_block(views, &block);
-        report(views.applied());
-    })
-    .map(|_seen| ())
 }
 
 fn forward(block: Block, projections: [&SyncSender<Arc<Block>>; 2]) {
     let block = Arc::new(block);
     for projection in projections {
         let _ = projection.send(Arc::clone(&block)); // A receiver that is gone has panicked; joining its thread reports that.
-    }
-}
-
-/// Applies a block to a projection. Checkpoints may end at different entries, so it skips the
-/// entries that the projection already has.
-fn fold_block<P: Projection>(projection: &mut P, block: &Block) {
-    for (index, envelope) in block {
-        if projection.applied() < *index {
-            projection.apply(*index, envelope);
-        }
     }
 }
 

@@ -241,7 +241,7 @@ impl HistoryCache {
         };
         report(from);
         drop(views.take_attacks());
-        fold::fold_read_models(history, &mut views, index, report).map_err(|error| {
+        fold::fold_on_this_thread(history, &mut views, index, report).map_err(|error| {
             match state::expired_at(&error) {
                 Some(expired) => PastError::Expired {
                     nearest: state::nearest_known(history, index, expired),
@@ -294,7 +294,7 @@ impl HistoryCache {
                 && saved.last <= applied
                 && is_before(saved.last, saved.at)
         });
-        saved.map_or_else(|| Arc::unwrap_or_clone(cached), |(_, saved)| saved.views)
+        saved.map_or_else(|| Arc::unwrap_or_clone(cached), |(_, saved)| saved)
     }
 }
 

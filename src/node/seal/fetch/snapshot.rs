@@ -10,7 +10,7 @@ use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::merkle::Hash;
 use log_format::seal::Seal;
 use log_format::wal::LogPosition;
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 use super::{RepairSource, states};
 use crate::Input;
@@ -35,7 +35,7 @@ pub struct FetchOrder {
 pub struct Fetcher {
     /// The hosts that were asked for a state.
     asked: Vec<HostId>,
-    state: Option<Box<Folded>>,
+    state: Option<Box<ReadModels>>,
     seals: Vec<Seal>,
 }
 
@@ -89,7 +89,7 @@ fn newest_state<D: Disk>(
     history: &History<D>,
     order: &FetchOrder,
     repair_source: &mut dyn RepairSource,
-) -> Option<Box<Folded>> {
+) -> Option<Box<ReadModels>> {
     let seal_of = |repair_source: &mut dyn RepairSource, chapter: ChapterNumber| {
         let hash = order
             .seals

@@ -5,7 +5,7 @@ use log_format::disk::{Disk, DiskFile};
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::state::{self, Header, Name, Reader};
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 use super::{RepairSource, STATES};
 use crate::seal::repair::RepairSources;
@@ -41,7 +41,7 @@ pub(crate) fn state<D: Disk>(
     repair_source: &mut dyn RepairSource,
     name: Name,
     fits: &dyn Fn(&Header) -> bool,
-) -> anyhow::Result<(Header, Folded)> {
+) -> anyhow::Result<(Header, ReadModels)> {
     let (disk, data) = history.disk_and_data_dir();
     let mut fetch = || {
         let file = state::create_staged(disk, data)?;
@@ -57,7 +57,7 @@ pub(crate) fn state<D: Disk>(
         }
         let (header, folded) = load(Reader::open_staged(disk, data, name)?, &[])?;
         ensure!(
-            fits(&header) && folded.farthest() <= header.last,
+            fits(&header) && folded.applied() <= header.last,
             "it is not the one that was asked for"
         );
         state::install(disk, data, name)?;

@@ -24,7 +24,7 @@ use log_format::wal::{
     Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity,
     WalOptions, WalSetup,
 };
-use projections::projection::Folded;
+use projections::read::ReadModels;
 
 use super::*;
 use crate::seal::fetch::{FetchOrder, Fetcher, read_file_part};
@@ -385,7 +385,7 @@ impl Host {
     fn save_state(&self, chapter: u64) {
         let history = self.history();
         let last = LogIndex::new(chapter * ENTRIES_PER_CHAPTER);
-        let mut folded = Folded::default();
+        let mut folded = ReadModels::default();
         crate::state::fold(&history, &mut folded, last, &mut |_| {}).unwrap();
         let name = Name {
             chapter: ChapterNumber::new(chapter),

@@ -20,8 +20,8 @@ const ENTRIES: u64 = 3_000;
 fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
     let (data, expected) = log("same", |_| None);
     let history = data.history();
-    let mut fast = Folded::default();
-    let mut slow = Folded::default();
+    let mut fast = ReadModels::default();
+    let mut slow = ReadModels::default();
     let seen = fold_in_parallel(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop)
         .expect("it is folded");
     assert_eq!(
@@ -33,26 +33,17 @@ fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
 }
 
 #[test]
-fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
+fn a_fold_continues_from_any_entry() {
     let (data, expected) = log("different", |_| None);
     let history = data.history();
     let upto = |upto| {
-        let mut folded = Folded::default();
+        let mut folded = ReadModels::default();
         fold_on_this_thread(&history, &mut folded, LogIndex::new(upto), |_| {})
             .expect("it is folded");
         folded
     };
-    for (model, views) in [
-        (2_999, 7),
-        (7, 2_999),
-        (0, 1_000),
-        (ENTRIES, 0),
-        (ENTRIES, ENTRIES),
-    ] {
-        let mut folded = Folded {
-            model: upto(model).model,
-            views: upto(views).views,
-        };
+    for from in [0, 7, 2_999, ENTRIES] {
+        let mut folded = upto(from);
         fold_in_parallel(
             &history,
             &mut folded,
@@ -61,10 +52,7 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
             drop,
         )
         .expect("it is folded");
-        assert!(
-            have_same_state(&folded, &expected),
-            "from {model} and {views}"
-        );
+        assert!(have_same_state(&folded, &expected), "from {from}");
     }
 }
 
@@ -75,7 +63,7 @@ fn an_entry_that_does_not_decode_is_named() {
     });
     let error = fold_in_parallel(
         &data.history(),
-        &mut Folded::default(),
+        &mut ReadModels::default(),
         LogIndex::new(ENTRIES),
         &|| false,
         drop,
@@ -120,14 +108,14 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     };
     let seen = fold_in_parallel(
         &data.history(),
-        &mut Folded::default(),
+        &mut ReadModels::default(),
         LogIndex::new(ENTRIES),
         &|| false,
         drop,
     )
     .expect("folded");
     assert_eq!(seen.open_bytes, bytes(2_990));
-    let mut folded = Folded::default();
+    let mut folded = ReadModels::default();
     fold_on_this_thread(&data.history(), &mut folded, LogIndex::new(2_995), |_| {})
         .expect("it is folded");
     let seen = fold_in_parallel(
@@ -140,7 +128,7 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     .expect("it is folded");
     assert_eq!(seen.open_bytes, bytes(2_996));
 
-    let mut folded = Folded::default();
+    let mut folded = ReadModels::default();
     let upto = LogIndex::new(ENTRIES);
     let stops = [(); 3].map(|()| {
         let seen = fold_in_parallel(&data.history(), &mut folded, upto, &|| true, drop)
@@ -156,9 +144,8 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     );
 }
 
-fn have_same_state(one: &Folded, other: &Folded) -> bool {
-    projections::state_hash(&one.model, &one.views)
-        == projections::state_hash(&other.model, &other.views)
+fn have_same_state(one: &ReadModels, other: &ReadModels) -> bool {
+    one.whole_hash() == other.whole_hash()
 }
 
 struct TemporaryLog(PathBuf, Option<Wal<StdDisk>>);
@@ -182,15 +169,15 @@ impl Drop for TemporaryLog {
 
 /// A log of blocked addresses in which `replacement` may replace entries, and the result of folding
 /// the unchanged log on one thread.
-fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (TemporaryLog, Folded) {
+fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (TemporaryLog, ReadModels) {
     let data = std::env::temp_dir().join(format!("palisade-fold-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&data); // It is mostly not there.
     let mut wal = create_wal(&data);
-    let mut folded = Folded::default();
+    let mut folded = ReadModels::default();
     let mut entries = Vec::new();
     for index in 1..=ENTRIES {
         let envelope = block_envelope(index, &folded);
-        folded.fold(LogIndex::new(index), &envelope);
+        folded.evolve(LogIndex::new(index), &envelope);
         let bytes = replacement(index).unwrap_or_else(|| envelope.encode().expect("an envelope"));
         let index = LogIndex::new(index);
         let term = Term::new(1);
@@ -243,7 +230,7 @@ fn create_wal(data: &Path) -> Wal<StdDisk> {
     .expect("a log")
 }
 
-fn block_envelope(index: u64, folded: &Folded) -> Envelope {
+fn block_envelope(index: u64, folded: &ReadModels) -> Envelope {
     let number = u32::try_from(index).expect("a small index");
     let source = std::net::IpAddr::from((0x5000_0000 + number).to_be_bytes());
     let body = CommandBody::BlockAddress {
