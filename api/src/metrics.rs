@@ -67,11 +67,11 @@ fn capacity_metrics(app: &App) -> String {
     let host = app.ports.reads.cluster().this_host;
     let mut out = Exposition::default();
     let views = app.ports.reads.views();
-    let Some(Capacity { pools, .. }) = views.compute.capacity_of(host) else {
+    let Some(Capacity { pools, .. }) = views.compute.inventory().capacity_of(host) else {
         return out.text;
     };
     let is_nearly_full = |space: &PoolRoom| {
-        views.compute.is_nearly_full(&PoolRef {
+        views.compute.inventory().is_nearly_full(&PoolRef {
             host,
             pool: space.pool.clone(),
         })
@@ -114,7 +114,7 @@ fn capacity_metrics(app: &App) -> String {
         "palisade_memory_booked_bytes",
         "The memory of this host's virtual servers.",
     )
-    .value(views.compute.booked_memory(host));
+    .value(views.compute.inventory().booked_memory(host));
     out.text
 }
 

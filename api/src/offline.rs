@@ -52,7 +52,7 @@ pub const VIEWS: [&str; 18] = [
 /// One read model as it was at `now`: an object, or `items` of a list; `None` if no read model has
 /// this name.
 pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json::Result<Value>> {
-    let cluster = ClusterView::from_log(views);
+    let cluster = ClusterView::from_log(&views.hosts, views.applied());
     let threshold = views.settings.current().block_threshold;
     let context = BlockContext {
         threshold,
@@ -111,7 +111,7 @@ pub fn explain(
     port: Option<u16>,
     now: Timestamp,
 ) -> Explanation {
-    let cluster = ClusterView::from_log(views);
+    let cluster = ClusterView::from_log(&views.hosts, views.applied());
     let context = BlockContext {
         threshold: views.settings.current().block_threshold,
         view: &cluster,

@@ -95,7 +95,7 @@ impl Viewer<'_> {
         if self.rights.has_access_to_all() {
             true
         } else if subject.kind == EntrySubjectKind::Server {
-            let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.server(id));
+            let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.inventory().server(id));
             let names_only_own_customers =
                 || event.named_customers().next().is_some() && event.named_customers().all(is_own);
             present.map_or_else(names_only_own_customers, |server| {
@@ -188,7 +188,7 @@ impl Viewer<'_> {
                 .is_some_and(|server| self.sees_customer(&server.customer, at)),
             Readers::OfTask(id) => self.sees_task_with_id(*id),
             Readers::OfBatch(id) => {
-                let batch = self.views.compute.batch(*id);
+                let batch = self.views.compute.inventory().batch(*id);
                 batch.is_some_and(|batch| batch.is_shown_to(self.rights))
             }
             Readers::OfNetwork(name) => self.sees_network(name, at),
@@ -198,12 +198,12 @@ impl Viewer<'_> {
     }
 
     fn sees_task_with_id(self, id: TaskId) -> bool {
-        let task = self.views.compute.task(id);
+        let task = self.views.compute.inventory().task(id);
         task.is_some_and(|task| self.sees_task(task))
     }
 
     fn sees_network(self, name: &str, at: Timestamp) -> bool {
-        let network = self.views.compute.network(name);
+        let network = self.views.compute.networks().network(name);
         network.is_some_and(|network| self.sees_customer(&network.customer, at))
     }
 
@@ -216,7 +216,7 @@ impl Viewer<'_> {
             || self
                 .views
                 .compute
-                .returned_as(name, at)
+                .customers().returned_as(name, at)
                 .is_some_and(|present| self.rights.has_access_to(present))
     }
 
@@ -234,7 +234,7 @@ impl Viewer<'_> {
         let sees_customer = |name: &String| self.sees_customer(name, at);
         let subject = |subject: &Subject| sees_customer(&subject.customer);
         let server = |id: ServerId| {
-            let server = self.views.compute.server(id);
+            let server = self.views.compute.inventory().server(id);
             server.is_some_and(|server| sees_customer(&server.profile.customer))
         };
         let sees_offer = |offer: &ImageOffer| match offer {

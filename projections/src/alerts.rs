@@ -19,9 +19,11 @@ mod disks;
 mod failover;
 mod faults;
 mod fencing;
+mod findings;
 mod fraud;
 mod hosts;
 mod list;
+mod outcomes;
 mod own;
 mod phones;
 mod reachability;
@@ -36,159 +38,32 @@ mod updates;
 
 use std::collections::BTreeMap;
 
-use log_format::event::{Alert, AlertSubject, HostFault, Subject, SubjectKind};
+use log_format::event::{Alert, Subject, SubjectKind};
 use log_format::ids::HostId;
-use log_format::time::Timestamp;
 
-pub use self::affected::{Affected, FailoverOutcome, affected_servers, headline};
+pub use self::affected::{Affected, affected_servers, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
-pub use self::fraud::{fraud_origin_text, is_fraud_source};
+pub(crate) use self::findings::AlertContext;
+pub use self::findings::{AlertTarget, Findings, with_error, with_servers};
+pub use self::fraud::is_fraud_source;
+pub(crate) use self::fraud::{FraudFacts, fraud_origin_text};
 pub use self::list::{is_orphan, open_alerts, open_alerts_about, recorded_alerts, shared_findings};
+pub use self::outcomes::{FailoverOutcome, is_former_host};
 pub use self::own::{
     FailingBackgroundTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts,
     off_network_cause, own_findings,
 };
 pub use self::phones::{FaultySide, PhoneFacts};
 pub use self::reachability::{forwards_lost_text, names_lost_text};
-pub use self::routes::{exposure_text, move_warning_text, unreachable_text};
-pub use self::tracker::{AlertChanges, Findings, Tracker};
+pub use self::routes::unreachable_text;
+pub(crate) use self::routes::{exposure_text, move_warning_text};
+pub use self::tracker::{AlertChanges, Tracker};
 pub use crate::alert_kinds::{AlertKind, count_fitting_in_event};
 use crate::decide::SYSTEM;
-use crate::decide::Server;
-use crate::read::{Hosting, ReadModels};
+use crate::read::ReadModels;
 
-/// The maximum length of each text of an alert.
-const MAX_TEXT_CHARACTERS: usize = 600;
 /// The maximum number of servers that a sentence names.
 const MAX_NAMED_SERVERS: usize = 12;
-
-/// What an alert is about, with the host and the server that belong to it.
-#[derive(Debug, Clone)]
-pub struct AlertTarget {
-    subject: AlertSubject,
-    host: Option<HostId>,
-    server: Option<Subject>,
-}
-
-impl AlertTarget {
-    /// A target that belongs to no single host.
-    pub fn named(kind: SubjectKind, id: &str, name: &str) -> Self {
-        Self {
-            subject: AlertSubject {
-                kind,
-                id: id.to_owned(),
-                name: truncate_text(name),
-            },
-            host: None,
-            server: None,
-        }
-    }
-
-    pub fn cluster() -> Self {
-        Self::named(SubjectKind::Cluster, "cluster", "cluster")
-    }
-
-    pub fn host(id: HostId, name: &str) -> Self {
-        Self {
-            host: Some(id),
-            ..Self::named(SubjectKind::Host, &id.to_string(), name)
-        }
-    }
-
-    pub fn pool(host: HostId, name: &str) -> Self {
-        Self {
-            host: Some(host),
-            ..Self::named(SubjectKind::Pool, name, name)
-        }
-    }
-
-    pub fn server(server: &Server) -> Self {
-        let target = Self::named(
-            SubjectKind::Server,
-            &server.id.to_string(),
-            &server.profile.name,
-        );
-        Self {
-            host: Some(server.place.host),
-            server: Some(server.subject()),
-            ..target
-        }
-    }
-
-    /// The name that people see.
-    pub fn name(&self) -> &str {
-        &self.subject.name
-    }
-
-    /// The id that an alert of this kind about this subject has.
-    pub fn id(&self, kind: AlertKind) -> String {
-        // A server keeps its alerts when it moves, but two hosts may each have a pool of one name.
-        let is_pool = self.subject.kind == SubjectKind::Pool;
-        let host = if is_pool {
-            self.host.unwrap_or_default()
-        } else {
-            HostId::default()
-        };
-        kind.id(self.subject.kind, host, &self.subject.id)
-    }
-
-    /// Creates an alert about this subject. Its start time is unknown until the caller sets it or
-    /// the alert is raised.
-    pub fn alert(&self, kind: AlertKind, text: &str, remedy: &str) -> Alert {
-        Alert {
-            id: self.id(kind),
-            kind: kind.name().to_owned(),
-            severity: kind.severity(),
-            subject: self.subject.clone(),
-            host: self.host,
-            reporter: None,
-            servers: self.server.iter().cloned().collect(),
-            since: Timestamp::ZERO,
-            text: truncate_text(text),
-            error: String::new(),
-            remedy: truncate_text(remedy),
-        }
-    }
-}
-
-/// Adds the servers that an alert about a host, a pool or a job concerns.
-pub fn with_servers<'a>(alert: Alert, servers: impl Iterator<Item = &'a Server>) -> Alert {
-    Alert {
-        servers: servers
-            .take(Alert::MAX_SERVERS)
-            .map(Server::subject)
-            .collect(),
-        ..alert
-    }
-}
-
-/// Adds the error message that has caused an alert.
-pub fn with_error(alert: Alert, error: &str) -> Alert {
-    Alert {
-        error: truncate_text(error),
-        ..alert
-    }
-}
-
-/// Whether the log has an open alert of one of these kinds about a subject.
-fn has_open_alert(views: &ReadModels, target: &AlertTarget, kinds: &[AlertKind]) -> bool {
-    kinds
-        .iter()
-        .any(|kind| views.mail.alerts.get(&target.id(*kind)).is_some())
-}
-
-/// Whether a host and its engine service answer, as far as the log knows.
-fn is_host_working(hosting: Hosting<'_>, host: HostId) -> bool {
-    hosting.is_active(host)
-        && hosting
-            .compute
-            .host(host)
-            .is_none_or(|engine_host| engine_host.is_answering)
-        && hosting
-            .compute
-            .fault_since(host, &HostFault::Stalled)
-            .is_none()
-}
 
 /// The only host that can see an alert's problem, and that therefore ends the alert. When a server
 /// moves, its new host takes over its alerts.
@@ -202,14 +77,10 @@ fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
     match server {
         Some(server) => alert
             .reporter
-            .and(views.compute.server(server.id))
+            .and(views.compute.inventory().server(server.id))
             .map(|server| server.place.host),
         None => alert.reporter,
     }
-}
-
-fn truncate_text(text: &str) -> String {
-    text.chars().take(MAX_TEXT_CHARACTERS).collect()
 }
 
 /// An alert's text with its error and its servers. `may_see_customer` says which customers the
@@ -281,6 +152,7 @@ mod tests {
     use log_format::event::{AlertsRaised, Event};
     use log_format::ids::ServerId;
 
+    use super::findings::truncate_text;
     use super::*;
 
     fn dead_host(servers: impl Iterator<Item = (String, String)>) -> Alert {

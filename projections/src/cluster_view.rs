@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 
 use crate::decide::{Exclusion, HostState};
 use crate::host_status::{Danger, FirewallMode, HostStatus, Presence};
-use crate::read::{HostRow, ReadModels, SystemTest};
+use crate::read::{HostRow, HostsView, SystemTest};
 
 /// The cluster as one host sees it. Soft state: none of it is in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub struct ClusterView {
 impl ClusterView {
     /// Builds a view from the log alone. It includes removed hosts, and lacks the state that hosts
     /// report.
-    pub fn from_log(views: &ReadModels) -> Self {
+    pub fn from_log(hosts: &HostsView, applied: LogIndex) -> Self {
         let host = |row: &HostRow| HostView {
             id: row.host,
             name: row.name.visible(),
@@ -68,8 +68,7 @@ impl ClusterView {
             exclusion: row.exclusion.clone(),
         };
         // The log does not record which hosts vote. With fewer than three hosts only one does.
-        let capable = views
-            .hosts
+        let capable = hosts
             .rows()
             .filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
         let mut voters = Vec::from_iter(capable.map(|row| row.host));
@@ -82,12 +81,12 @@ impl ClusterView {
             is_removed: false,
             term: Term::new(0),
             commit: LogIndex::default(),
-            applied: views.applied(),
+            applied,
             staleness: Duration::ZERO,
             authorities: Vec::new(),
             provisional_blocks: 0,
             voters,
-            hosts: views.hosts.rows().map(host).collect(),
+            hosts: hosts.rows().map(host).collect(),
         }
     }
 

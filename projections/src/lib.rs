@@ -21,6 +21,8 @@
 //! - a restored checkpoint equals the saved state, and damaged bytes are refused;
 //! - a command takes effect once, however often it is submitted.
 
+pub(crate) mod limits;
+pub(crate) mod wording;
 mod action;
 mod address;
 mod alert_kinds;
@@ -29,19 +31,24 @@ pub mod audit;
 pub mod backtest;
 mod block_table;
 pub mod cluster_view;
+pub mod copies;
 mod countries;
+pub mod customers;
 pub mod decide;
 mod digest;
 mod erasure;
+pub mod failover;
 pub mod feeds;
 pub mod host_status;
 pub mod incidents;
+pub mod inventory;
 pub mod license;
 pub mod lists;
 pub mod mail_secret;
 pub mod mail_text;
 mod moment;
-mod networks;
+mod network_list;
+pub mod networks;
 pub mod plan;
 pub mod projection;
 mod ranked;
@@ -49,8 +56,11 @@ pub mod read;
 pub mod readiness;
 mod samples;
 pub mod saved;
+pub mod servers;
+pub mod sites;
 pub mod spans;
 pub mod subjects;
+pub mod tasks;
 pub mod times;
 pub mod url;
 

@@ -22,13 +22,14 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use log_format::event::{LicenseTerms, Text};
-use log_format::seal::hex;
 use log_format::time::Timestamp;
 use ring::signature::{ED25519, Ed25519KeyPair, UnparsedPublicKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-pub use self::refused::LicenseRefused;
+use self::refused::{BEGIN, END};
+
+pub use self::refused::{LicenseRefused, fingerprint};
 
 /// The maximum size of a file, which leaves space for a mail around the licence.
 pub const MAX_FILE_BYTES: usize = 64 * 1_024;
@@ -40,8 +41,6 @@ const KEY_DIGITS: usize = 8;
 /// The maximum number of characters of an input that an error quotes.
 const MAX_QUOTED: usize = 40;
 
-const BEGIN: &str = "-----BEGIN PALISADE LICENSE-----";
-const END: &str = "-----END PALISADE LICENSE-----";
 const PRODUCT: &str = "palisade";
 
 /// The two lines of a licence file. They must not be trusted before [`LicenseFile::verify`].
@@ -201,10 +200,6 @@ pub fn read_customer(text: &str) -> Result<String, String> {
     ))
 }
 
-/// A short fingerprint of a licence authority's key, for users to compare.
-pub fn fingerprint(authority: &[u8; 32]) -> String {
-    hex(authority.first_chunk::<8>().map_or(&[], |first| first))
-}
 
 fn terms_from_claims(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
     let Claims {

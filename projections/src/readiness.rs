@@ -16,6 +16,7 @@ use crate::cluster_view::ClusterView;
 use crate::decide::{
     AddressFailover, Channel, Compute, FailoverHold, ManualReason, Server, Survival,
 };
+use crate::read::is_late;
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
 /// With fewer voters, the cluster has no leases and does not survive the loss of its first host.
@@ -193,7 +194,7 @@ impl AlertDelivery {
         let views = hosting.views;
         let mail = &hosting.views.mail;
         Self {
-            addresses: mail.alert_addresses(&views.accounts, hosting.compute),
+            addresses: views.recipients().alert_addresses(),
             has_mail_server: mail.server.is_some(),
             accepted_at: mail.proven_at(),
             has_webhook: !views.settings.current().webhook.is_empty(),
@@ -272,13 +273,13 @@ impl<'a> Readiness<'a> {
         let is_backed_up = |server: &&Server| {
             is_visible(server)
                 && server.profile.exclusion != BackupExclusion::Always
-                && hosting.compute.taken_over_by(server.id).is_none()
-                && hosting.compute.source_server(server.id).is_none()
+                && hosting.compute.sites().taken_over_by(server.id).is_none()
+                && hosting.compute.sites().source_server(server.id).is_none()
         };
         let backups = Vec::from_iter(
             hosting
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter(is_backed_up)
                 .map(|server| backup_summary(hosting, server)),
         );
@@ -296,7 +297,7 @@ impl<'a> Readiness<'a> {
             .chain(
                 hosting
                     .compute
-                    .misplaced_servers()
+                    .failover().misplaced_servers()
                     .into_iter()
                     .filter(|server| is_visible(server))
                     .map(|server| (GapKind::Misplaced, server)),
@@ -340,11 +341,11 @@ pub fn forecast<'a>(hosting: Hosting<'a>, cluster: &ClusterView, host: HostId) -
         host_id == host
             || hosting
                 .compute
-                .fault_since(host_id, &HostFault::Stalled)
+                .inventory().fault_since(host_id, &HostFault::Stalled)
                 .is_some()
     };
     let keeps_majority = cluster.keeps_majority_without(is_unavailable);
-    let outcomes = hosting.compute.forecast(host, keeps_majority, hosting.now);
+    let outcomes = hosting.compute.failover().forecast(host, keeps_majority, hosting.now);
     HostForecast {
         host,
         keeps_majority,
@@ -362,10 +363,10 @@ pub fn gap_of_outcome(
 ) -> Option<GapKind> {
     let compute = hosting.compute;
     let is_copied = || {
-        compute.plans_of(server).any(|plan| {
+        compute.copies().plans_of(server).any(|plan| {
             plan.schedule.destination.is_host()
                 && plan.schedule.is_enabled
-                && compute.schedule_copies(plan, server)
+                && compute.copies().schedule_copies(plan, server)
         })
     };
     Some(match outcome {
@@ -385,7 +386,7 @@ pub fn gap_of_outcome(
         }
         Survival::NoReplica
         | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
-            if compute.is_shared(&server.place) =>
+            if compute.inventory().is_shared(&server.place) =>
         {
             GapKind::PoolNotShared
         }
@@ -397,7 +398,7 @@ pub fn gap_of_outcome(
         {
             return None;
         }
-        Survival::NoReplica if !compute.has_host_for_copies(server) => GapKind::NoOtherHost,
+        Survival::NoReplica if !compute.copies().has_host_for_copies(server) => GapKind::NoOtherHost,
         Survival::NoReplica if server.safety.copies.is_some() => GapKind::NoReplica,
         Survival::NoReplica => GapKind::NotReplicated,
         Survival::NeedsPerson(..) if cluster.voters.len() < VOTERS_FOR_FAILOVER => {
@@ -411,7 +412,7 @@ pub fn gap_of_outcome(
             FailoverHold::NoTarget => GapKind::NoReplica,
             FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldReplica,
             FailoverHold::NoRoom => GapKind::NoRoom,
-            FailoverHold::AddressStays if compute.is_tied_to_host(server) => {
+            FailoverHold::AddressStays if compute.networks().is_tied_to_host(server) => {
                 gap_of_address(hosting, server).unwrap_or(GapKind::AddressStays)
             }
             FailoverHold::AddressStays => GapKind::AddressStays,
@@ -424,18 +425,18 @@ fn unreached_standby<'a>(
     compute: &'a Compute,
     server: &Server,
 ) -> Option<(HostId, &'a ServerNetwork)> {
-    compute.recoveries(server).find_map(|recovery| {
-        let (network, _) = compute.lost_uplink(recovery.host, &server.profile.nics)?;
-        Some((recovery.host, compute.network(network)?))
+    compute.inventory().recoveries(server).find_map(|recovery| {
+        let (network, _) = compute.inventory().lost_uplink(recovery.host, &server.profile.nics)?;
+        Some((recovery.host, compute.networks().network(network)?))
     })
 }
 
 /// A host that has a VM's data, but whose processor could not run the VM.
 fn unfit_standby(compute: &Compute, server: &Server) -> Option<HostId> {
     compute
-        .recoveries(server)
+        .inventory().recoveries(server)
         .map(|recovery| recovery.host)
-        .find(|host| compute.lacks_processor_for(*host, &server.profile))
+        .find(|host| compute.inventory().lacks_processor_for(*host, &server.profile))
 }
 
 /// The running servers that leave the network when their host loses the majority and its standbys,
@@ -448,7 +449,7 @@ pub fn servers_fenced_by_majority<'a>(
     let mut by_reason: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let running = hosting
         .compute
-        .servers()
+        .inventory().servers()
         .filter(|server| server.is_on && is_visible(server));
     for (reason, server) in
         running.filter_map(|server| Some((hosting.why_fenced_by_majority(server)?, server)))
@@ -461,15 +462,15 @@ pub fn servers_fenced_by_majority<'a>(
 /// Why a server would not be reached after its failover.
 fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, server: &Server) -> Option<GapKind> {
     if compute
-        .forwards_of(server.id)
+        .networks().forwards_of(server.id)
         .is_some_and(|forwards| forwards.host.is_some())
     {
         return Some(GapKind::ForwardAtHost);
     }
     let stays = compute
-        .move_warnings(server)
+        .networks().move_warnings(server)
         .iter()
-        .any(|(_, network)| compute.address_failover_of(network) == AddressFailover::No);
+        .any(|(_, network)| compute.networks().address_failover_of(network) == AddressFailover::No);
     stays.then_some(GapKind::AddressStays)
 }
 
@@ -483,13 +484,13 @@ fn gaps_of_forwards<'a>(
             .iter()
             .flat_map(|host| &host.outcomes)
             .filter_map(|(server, outcome)| {
-                Some((*server, outcome, hosting.compute.forwards_of(server.id)?))
+                Some((*server, outcome, hosting.compute.networks().forwards_of(server.id)?))
             })
     };
     let staying_server_by_address = BTreeMap::from_iter(servers_with_forwards().filter_map(
         |(server, outcome, forwards)| {
             let stays = server.is_on && !matches!(outcome, Survival::FailsOver(_));
-            (stays && hosting.compute.forwarding_host(forwards) == Some(server.place.host))
+            (stays && hosting.compute.networks().forwarding_host(forwards) == Some(server.place.host))
                 .then_some((forwards.outside.address, server.id))
         },
     ));
@@ -510,10 +511,10 @@ fn beyond_hook_limits<'a>(
     let mut switched_by_hook = BTreeMap::<String, BTreeSet<_>>::new();
     let mut exceeds_limit = |address| {
         compute
-            .network_with(address)
-            .and_then(|network| compute.routing_of(network).on_move)
+            .networks().network_with(address)
+            .and_then(|network| compute.networks().routing_of(network).on_move)
             .is_some_and(|hook| {
-                let limit = compute.hook_limit(&hook);
+                let limit = compute.networks().hook_limit(&hook);
                 let addresses = switched_by_hook.entry(hook).or_default();
                 let has_room = limit.is_none_or(|limit| addresses.len() < limit as usize);
                 !(addresses.contains(&address) || (has_room && addresses.insert(address)))
@@ -541,7 +542,7 @@ fn beyond_hook_limits<'a>(
 fn has_backup_schedule(hosting: Hosting<'_>, server: &Server) -> bool {
     hosting
         .compute
-        .plans_of(server)
+        .copies().plans_of(server)
         .any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
 }
 
@@ -554,10 +555,10 @@ pub fn backup_state(hosting: Hosting<'_>, server: &Server) -> BackupState {
     let age = hosting.now.since(newest.taken_at);
     let mut schedules = hosting
         .compute
-        .plans_of(server)
+        .copies().plans_of(server)
         .filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
     let is_fresh = schedules.any(|plan| {
-        !hosting.compute.schedule_copies(plan, server)
+        !hosting.compute.copies().schedule_copies(plan, server)
             || age <= plan.max_fresh_age(server, hosting.now)
     });
     if is_fresh {
@@ -572,19 +573,19 @@ fn backup_summary<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackupSummary
     let is_outside = |point: &&RecoveryPoint| {
         let repository = hosting
             .compute
-            .repository_of(point)
-            .and_then(|name| hosting.compute.repository(name));
+            .copies().repository_of(point)
+            .and_then(|name| hosting.compute.copies().repository(name));
         repository.is_some_and(|repository| repository.is_outside_of(server.place.host))
             || matches!(point.purpose, SnapshotPurpose::SentToSite(_))
     };
     let is_refreshed_on_time = |point: &RecoveryPoint| {
         let mut plans = hosting
             .compute
-            .plans_of(server)
+            .copies().plans_of(server)
             .filter(|plan| plan.schedule.is_enabled);
         plans.any(|plan| {
             plan.purpose() == point.purpose
-                && !hosting.is_late(point, plan.max_fresh_age(server, hosting.now))
+                && !is_late(point, plan.max_fresh_age(server, hosting.now), hosting.now)
         })
     };
     BackupSummary {
@@ -593,7 +594,7 @@ fn backup_summary<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackupSummary
         restore_test_gap: gap_of_restore_tests(hosting, server),
         has_offsite_copy: hosting
             .compute
-            .points_of(server.id)
+            .inventory().points_of(server.id)
             .iter()
             .rev()
             .filter(is_outside)
@@ -617,17 +618,17 @@ fn gap_of_restore_tests(
 ) -> Option<GapKind> {
     let is_unchecked = |name: &String| {
         compute
-            .dataset(name)
+            .copies().dataset(name)
             .is_some_and(|dataset| !dataset.tests_each_backup)
     };
-    if compute.has_failed_restore_test(server) {
+    if compute.copies().has_failed_restore_test(server) {
         Some(GapKind::RestoreTestFailed)
-    } else if compute.restore_test_cycle().is_none() && server.backup_tests.keys().any(is_unchecked)
+    } else if compute.copies().restore_test_cycle().is_none() && server.backup_tests.keys().any(is_unchecked)
     {
         Some(GapKind::NotRestoreTested)
     } else {
         compute
-            .has_late_restore_test(server, now)
+            .copies().has_late_restore_test(server, now)
             .then_some(GapKind::RestoreTestLate)
     }
 }

@@ -6,6 +6,7 @@
 use log_format::codec::{self, StateError};
 use log_format::state::HASHED_FRAMES;
 
+use crate::decide::Compute;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
 pub use crate::erasure::Forgotten;
@@ -24,10 +25,10 @@ impl ReadModels {
             covers_old_events: self.accounts.do_old_events_expire(),
             customers: self
                 .compute
-                .descriptions()
+                .customers().descriptions()
                 .map(|customer_described| since(&customer_described.customer))
                 .collect(),
-            kept: self.compute.removal_times().collect(),
+            kept: self.compute.customers().removal_times().collect(),
         }
     }
 
@@ -38,7 +39,7 @@ impl ReadModels {
         }
         self.model
             .compute
-            .forget_contacts(&self.model.accounts, forgotten);
+            .customers_mut().forget_contacts(&self.model.accounts, forgotten);
     }
 
     pub(crate) fn attacks_hash(&self) -> [u8; 32] {
@@ -66,6 +67,10 @@ impl ReadModels {
         // Earlier releases saved copies of the model's fields among the views. These are skipped.
         let (mut views, attacks): (Self, _) = codec::decode_named(views)?;
         views.model = codec::decode_named(model)?;
+        let lacks_subjects = views.compute.inventory().revision() == 0;
+        if lacks_subjects && let Some(compute) = Compute::from_flat_form(model)? {
+            views.model.compute = compute;
+        }
         views.rebuild_order();
         Ok((views, attacks))
     }

@@ -292,7 +292,7 @@ impl Host {
         // The first convergence uses the whole plan, which contains all earlier changes.
         outputs.retain(|output| !matches!(output, Output::Firewall { .. }));
         let kernel =
-            firewall::desired_plan(&node.model(), self.id, node.model().last_accepted_at());
+            firewall::desired_plan(&node.model().protection(), self.id, node.model().last_accepted_at());
         let peers = node.members().into_keys().collect();
         self.process = Some(Process {
             node,

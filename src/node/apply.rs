@@ -141,7 +141,7 @@ impl Node {
                 .track_event(&recorded.event, index, self.identity.host);
             log_event(&recorded.event);
         }
-        firewall::changes_of(envelope, &self.state.read(), self.identity.host)
+        firewall::changes_of(envelope, &self.state.read().protection(), self.identity.host)
     }
 
     /// Answers the commands that wait for the entry at `index`, which is now committed. A command

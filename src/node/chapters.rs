@@ -526,8 +526,7 @@ impl Node {
             },
         };
         let mut bodies = Vec::new();
-        bodies.extend(chapters::due_cut(
-            speculation,
+        bodies.extend(speculation.due_cut(
             now.wall,
             &tracker.settings.limits,
             &stats,

@@ -392,7 +392,7 @@ impl Node {
             Input::Status { status, panic_open } => self.peers.set_own_status(*status, panic_open),
             Input::Plan => {
                 let plan = projections::plan::firewall::desired_plan(
-                    &self.state.read(),
+                    &self.state.read().protection(),
                     self.identity.host,
                     now.wall,
                 );
@@ -430,7 +430,7 @@ impl Node {
         self.drive_consensus(CoreInput::Tick, now, outputs);
         self.ping(now, outputs);
         self.lapses
-            .record_lease_policies(self.state.read().compute(), now.monotonic);
+            .record_lease_policies(self.state.read().compute().failover(), now.monotonic);
         self.stalls.record_progress(
             self.peers
                 .progress(self.applied, self.core.status().commit, now),

@@ -275,7 +275,7 @@ impl Peers {
                 .monotonic
                 .saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
             let has_vanished =
-                silence >= VANISHED_AFTER && model.compute().are_servers_silent(host);
+                silence >= VANISHED_AFTER && model.compute().failover().are_servers_silent(host);
             if is_active && (silence >= INACTIVE_AFTER || has_vanished) {
                 due.push(CommandBody::MarkHostInactive {
                     host,

@@ -317,7 +317,7 @@ impl Node {
         };
         self.restore(*state, 0);
         let plan = firewall::desired_plan(
-            &self.state.read(),
+            &self.state.read().protection(),
             self.identity.host,
             now.wall.min(self.state.read().last_accepted_at()),
         );

@@ -532,14 +532,14 @@ impl Node {
         };
         let stalled = self
             .stalls
-            .due(self.state.read().compute(), leader.since, leader.now);
+            .due(self.state.read().compute().failover(), leader.since, leader.now);
         let first_defaults = speculation
             .model
             .lacks_safe_defaults()
             .then_some(Report::FirstDefaults);
         let lapsed = self
             .lapses
-            .due_reports(self.state.read().compute(), leader)
+            .due_reports(self.state.read().compute().failover(), leader)
             .into_iter()
             .chain(stalled)
             .chain(first_defaults);

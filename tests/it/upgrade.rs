@@ -138,12 +138,12 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() 
                 done.join(" ")
             )
         };
-        model.compute().tasks().map(line).collect()
+        model.compute().inventory().tasks().map(line).collect()
     };
     let before = tasks(&model);
     assert_eq!(before, FORMAT_6_TASKS);
 
-    let server = model.compute().servers().next().unwrap().clone();
+    let server = model.compute().inventory().servers().next().unwrap().clone();
     let task = TaskId::new([7; 16]);
     let work = TaskKind::Move {
         to: PoolRef {
@@ -165,8 +165,8 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() 
         entry.command = CommandId::new([model.applied().get().to_le_bytes()[0]; 16]);
         model.evolve(model.applied().next(), entry);
         (
-            model.compute().task(task).unwrap().step(),
-            model.compute().server(server.id).unwrap().epoch,
+            model.compute().inventory().task(task).unwrap().step(),
+            model.compute().inventory().server(server.id).unwrap().epoch,
         )
     };
     fold(

@@ -85,7 +85,7 @@ impl<'a> Deref for ComputeView<'a> {
 }
 
 impl<'a> ComputeView<'a> {
-    pub(crate) const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
+    pub(crate) fn new(views: &'a ReadModels, now: Timestamp) -> Self {
         Self {
             hosting: Hosting::new(views, now),
             progress: &[],

@@ -55,7 +55,7 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
             let current_name = || {
                 views
                     .compute
-                    .server(id)
+                    .inventory().server(id)
                     .map(|server| server.profile.name.as_str())
             };
             (

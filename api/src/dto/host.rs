@@ -219,12 +219,12 @@ fn host_response(
                 detail: alert.detail(),
             })
             .collect(),
-        draining: servers.compute.is_draining(id),
+        draining: servers.compute.inventory().is_draining(id),
         long_lease_until: servers.long_lease_until(id).map(Time::from),
         unplugs: servers
             .compute
-            .has_leases(id)
-            .then(|| servers.compute.leases_of(id).policy.unplugs),
+            .inventory().has_leases(id)
+            .then(|| servers.compute.inventory().leases_of(id).policy.unplugs),
         this: id == this_host,
     }
 }

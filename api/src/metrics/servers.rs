@@ -190,7 +190,7 @@ pub(super) fn exposition(app: &App) -> String {
     let servers = Vec::from_iter(
         views
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| server.place.host == this_host)
             .map(|server| {
                 let [name, customer] =
@@ -198,13 +198,13 @@ pub(super) fn exposition(app: &App) -> String {
                 let copy = compute_view
                     .recovery_status(server)
                     .filter(|copy| copy.age_seconds.is_some());
-                let month = views.compute.usage().month_at(now);
+                let month = views.compute.customers().usage().month_at(now);
                 let downtime =
                     views
                         .compute
-                        .downtime(month, &server.profile.customer, server.id, now);
+                        .servers().downtime(month, &server.profile.customer, server.id, now);
                 let lifetime_in_month =
-                    views.compute.usage().part_in(month, server.created_at, now);
+                    views.compute.customers().usage().part_in(month, server.created_at, now);
                 ServerMetrics {
                     month: (
                         downtime,

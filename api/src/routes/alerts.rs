@@ -78,7 +78,7 @@ fn named_servers(
 ) -> Option<BTreeMap<ServerId, HostId>> {
     let servers = server_names
         .split(',')
-        .filter_map(|name| views.compute.server(find_server(views, rights, name).ok()?));
+        .filter_map(|name| views.compute.inventory().server(find_server(views, rights, name).ok()?));
     (!server_names.is_empty()).then(|| {
         servers
             .map(|server| (server.id, server.place.host))

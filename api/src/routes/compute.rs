@@ -107,8 +107,8 @@ pub(super) fn find_server(
     name_or_id: &str,
 ) -> Result<ServerId, ApiError> {
     let server = ServerId::parse(name_or_id).map_or_else(
-        || views.compute.server_named(name_or_id),
-        |id| views.compute.server(id),
+        || views.compute.inventory().server_named(name_or_id),
+        |id| views.compute.inventory().server(id),
     );
     let server = server.filter(|server| rights.has_access_to(&server.profile.customer));
     Ok(server
@@ -140,7 +140,7 @@ fn find_point(
 ) -> Result<RecoveryPointId, ApiError> {
     let visible = views
         .compute
-        .points()
+        .inventory().points()
         .filter(|point| rights.has_access_to(&point.profile.customer));
     find_by_prefix("recovery point", visible.map(|point| point.id), id_prefix)
 }
@@ -155,13 +155,13 @@ fn find_point_of(
     let by_id = || {
         find_by_prefix(
             "snapshot",
-            views.compute.points_of(server).iter().map(|point| point.id),
+            views.compute.inventory().points_of(server).iter().map(|point| point.id),
             label_or_id,
         )
     };
     views
         .compute
-        .snapshot_by_label(server, label_or_id)
+        .copies().snapshot_by_label(server, label_or_id)
         .map_or_else(by_id, |point| Ok(point.id))
 }
 
@@ -313,7 +313,7 @@ impl Call {
         let is_done = |views: &ReadModels| {
             views
                 .compute
-                .server(server)
+                .inventory().server(server)
                 .is_none_or(|server| has_settled_power_state(views, server))
         };
         super::waiting::until(&app, max_wait, is_done).await;
@@ -324,7 +324,7 @@ impl Call {
 /// Whether a server has reached its desired power state, or has failed to.
 fn has_settled_power_state(views: &ReadModels, server: &projections::decide::Server) -> bool {
     use projections::decide::ServerPhase::{Failed, Running, Stopped};
-    matches!(views.compute.state_of(server), Running | Stopped | Failed)
+    matches!(views.compute.inventory().state_of(server), Running | Stopped | Failed)
 }
 
 /// The answer to a request that has started a task, with that task as its `Location`.
@@ -353,7 +353,7 @@ async fn await_task(app: &App, started: StartedTask, max_wait: std::time::Durati
     let views = app.ports.reads.views();
     let task = views
         .compute
-        .task(id)
+        .inventory().task(id)
         .map(|task| ComputeView::new(&views, views.last_accepted_at()).task(task));
     StartedTask {
         state: task.as_ref().map(|task| task.state.clone()),
@@ -363,10 +363,10 @@ async fn await_task(app: &App, started: StartedTask, max_wait: std::time::Durati
 }
 
 fn is_task_done(views: &ReadModels, id: TaskId) -> bool {
-    views.compute.task(id).is_none_or(|task| match &task.end {
+    views.compute.inventory().task(id).is_none_or(|task| match &task.end {
         Some((_, log_format::event::TaskOutcome::Completed)) if task.work.target().is_none() => {
             task.server()
-                .and_then(|server| views.compute.server(server))
+                .and_then(|server| views.compute.inventory().server(server))
                 .is_none_or(|server| has_settled_power_state(views, server))
         }
         end => end.is_some(),
@@ -386,7 +386,7 @@ async fn start_task(
 /// The task that a write has started in this entry.
 fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> StartedTask {
     let views = app.ports.reads.views();
-    let started = views.compute.tasks().find(|task| task.command == write.id);
+    let started = views.compute.inventory().tasks().find(|task| task.command == write.id);
     let task = started.map(|task| task.id.to_string());
     let server = started.and_then(Task::server).map(|id| id.to_string());
     let is_new = |task: &&Task| {
@@ -396,7 +396,7 @@ fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> Start
         )
     };
     let lost = started.filter(is_new).and_then(|task| {
-        crate::dto::compute::lost_reachability(views.compute.server(task.server()?)?)
+        crate::dto::compute::lost_reachability(views.compute.inventory().server(task.server()?)?)
     });
     StartedTask {
         log_index: index.get(),
@@ -410,7 +410,7 @@ fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> Start
 /// Asks hosts to report again on bridges that the log lists as missing, since one may have been set
 /// up a moment ago.
 async fn request_missing_bridge_reports(app: &App) {
-    let hosts = Vec::from_iter(app.ports.reads.views().compute.hosts_without_a_bridge());
+    let hosts = Vec::from_iter(app.ports.reads.views().compute.networks().hosts_without_a_bridge());
     request_bridge_reports(app, hosts).await;
 }
 
@@ -438,7 +438,7 @@ async fn fetch_task_progress(
         let compute_view = ComputeView::new(&views, views.last_accepted_at());
         views
             .compute
-            .open_tasks()
+            .inventory().open_tasks()
             .filter(|task| is_shown(task))
             .map(Task::host)
             .filter(|host| compute_view.is_active(*host))

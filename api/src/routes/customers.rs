@@ -175,7 +175,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn customers(compute_view: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
     let mut servers = BTreeMap::<&str, usize>::new();
-    for server in compute_view.compute.servers() {
+    for server in compute_view.compute.inventory().servers() {
         *servers.entry(&server.profile.customer).or_default() += 1;
     }
     let row = |name: &str| Customer {
@@ -208,7 +208,7 @@ fn add_health(
     let servers = compute_view.server_rows(
         compute_view
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| servers_by_customer.contains_key(&server.profile.customer)),
     );
     let failing_over = compute_view.servers_that_would_fail_over(&servers, cluster);

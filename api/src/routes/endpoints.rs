@@ -84,7 +84,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             let hosted = BTreeSet::from_iter(
                 views
                     .compute
-                    .servers_with_address()
+                    .inventory().servers_with_address()
                     .map(|(address, _)| IpNet::from(address)),
             );
             found.retain(|(network, _)| !hosted.contains(network));
@@ -102,7 +102,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 )
             });
             let is_shown =
-                is_present && views.compute.server_sending_from(network.addr()).is_none();
+                is_present && views.compute.networks().server_sending_from(network.addr()).is_none();
             row.service = is_shown.then(|| best.cloned().unwrap_or_default());
             row
         };

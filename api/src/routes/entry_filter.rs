@@ -108,7 +108,7 @@ fn find_current_subject(
     match kind {
         "server" => {
             let server = ServerId::parse(name)
-                .map_or_else(|| compute.server_named(name), |id| compute.server(id));
+                .map_or_else(|| compute.inventory().server_named(name), |id| compute.inventory().server(id));
             server
                 .filter(|server| rights.has_access_to(&server.profile.customer))
                 .map(|server| WantedSubject::Server(server.id))
@@ -130,7 +130,7 @@ fn find_current_subject(
             .filter(|user| rights.may_see_user(user))
             .map(|user| WantedSubject::User(user.id)),
         _ => TaskId::parse(name)
-            .and_then(|id| compute.task(id))
+            .and_then(|id| compute.inventory().task(id))
             .map(|task| WantedSubject::Task(task.id)),
     }
 }

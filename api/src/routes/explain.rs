@@ -53,7 +53,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             .customers_with_rule_for(address, now)
             .filter(|name| rights.has_access_to(name));
         let rulings = deciding.take(MAX_CUSTOMERS_SHOWN).map(|name| {
-            let view = CustomerView::new(views, name, now);
+            let view = CustomerView::new(views.protection_views(), name, now);
             let ruling = view.ruling(address, &local);
             customer_address(
                 name,

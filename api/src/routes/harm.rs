@@ -108,7 +108,7 @@ pub(super) fn of_dropping_at(
 pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) -> Option<String> {
     let servers: BTreeMap<IpAddr, &Server> = views
         .compute
-        .servers_with_address()
+        .inventory().servers_with_address()
         .filter(|(_, server)| server.is_on && server.profile.customer == customer)
         .collect();
     let mut by_server: BTreeMap<&str, Vec<KnownSourceState>> = BTreeMap::new();
@@ -148,13 +148,13 @@ pub(super) fn of_sip_ports(
             .any(|range| (range.first..=range.last).contains(&port))
     };
     let mut affected = Vec::new();
-    for server in views.compute.servers() {
-        let port = match views.compute.required_check(server) {
+    for server in views.compute.inventory().servers() {
+        let port = match views.compute.inventory().required_check(server) {
             Some(HealthCheckSetting::Sip(port)) => Some(port),
             Some(
                 HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_),
             )
-            | None => views.compute.sip_port(server.id),
+            | None => views.compute.inventory().sip_port(server.id),
         };
         if let Some(port) =
             port.filter(|port| contains_port(current, *port) && !contains_port(wanted, *port))
@@ -192,7 +192,7 @@ pub(super) fn of_closed_ports(
 ) -> Option<String> {
     let present = server.profile.ports();
     let Some(observed) = observed else {
-        let may_have_users = views.compute.state_of(server) == ServerPhase::Running
+        let may_have_users = views.compute.inventory().state_of(server) == ServerPhase::Running
             && !server.profile.nics.is_empty();
         let unknown = format!(
             "close ports of {} whose users are unknown at the moment",
@@ -237,7 +237,7 @@ pub(super) fn of_closed_ports(
 
 /// What these settings of a dataset would do to its backups.
 pub(super) fn of_retention(views: &ReadModels, wanted: &Dataset, now: Timestamp) -> Option<String> {
-    let lost = views.compute.backups_lost_with(wanted, now);
+    let lost = views.compute.copies().backups_lost_with(wanted, now);
     let servers = BTreeSet::from_iter(lost.iter().map(|point| point.profile.name.clone()));
     let noun = if lost.len() == 1 { "backup" } else { "backups" };
     let servers = join_for_refusal(&Vec::from_iter(servers))?;
@@ -250,7 +250,7 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     let CallRetention {
         message_days,
         summary_days,
-    } = views.compute.call_retention(wanted.customer.as_deref());
+    } = views.compute.customers().call_retention(wanted.customer.as_deref());
     let older = |what: &str, days: u16| match days {
         0 => format!("all {what}"),
         1 => format!("the {what} that are older than 1 day"),
@@ -267,7 +267,7 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     }
     let is_smaller = wanted
         .size_bytes
-        .is_some_and(|bytes| bytes < views.compute.call_store_bytes());
+        .is_some_and(|bytes| bytes < views.compute.customers().call_store_bytes());
     if is_smaller && wanted.customer.is_none() && summary_days > 0 {
         lost.push("the oldest calls that exceed the new size".to_owned());
     }
@@ -281,7 +281,7 @@ pub(super) fn of_failback<'a>(
     views: &ReadModels,
     servers: impl Iterator<Item = &'a Server>,
 ) -> Option<String> {
-    let placed = servers.filter(|server| views.compute.was_moved_on_purpose(server));
+    let placed = servers.filter(|server| views.compute.failover().was_moved_on_purpose(server));
     let names = join_for_refusal(&Vec::from_iter(
         placed.map(|server| server.profile.name.clone()),
     ))?;

@@ -20,7 +20,7 @@ pub(super) fn dropped_server(
     networks: &[IpNet],
     now: Timestamp,
 ) -> Option<OwnServer> {
-    let servers: BTreeMap<_, _> = views.compute.servers_with_address().collect();
+    let servers: BTreeMap<_, _> = views.compute.inventory().servers_with_address().collect();
     let mut contained_servers = networks
         .iter()
         .flat_map(|network| servers.range(network.network()..=network.broadcast()));

@@ -268,7 +268,7 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
         .map_err(|advice| ApiError::invalid_field("example", advice))?;
     let first_recipient = {
         let views = call.app.ports.reads.views();
-        let others = views.mail.alert_addresses(&views.accounts, &views.compute);
+        let others = views.recipients().alert_addresses();
         views
             .mail
             .notifications

@@ -145,7 +145,7 @@ async fn show_choice(mut call: Call, find_user: FindUser) -> Result<Response, Ap
                 .rights_of(&user, None)
                 .require_for_own_customers(Privilege::SipRead)
                 .is_ok(),
-            alerts: may_choose_alerts && views.mail.wants_alerts(&user, &views.compute),
+            alerts: may_choose_alerts && views.recipients().wants_alerts(&user),
             may_choose_alerts,
             cluster_sends: ClusterSends {
                 alerts: is_on,

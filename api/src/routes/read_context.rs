@@ -123,7 +123,7 @@ impl ReadContext {
             Some(past) => ClusterView {
                 cluster: present.cluster,
                 this_host: present.this_host,
-                ..ClusterView::from_log(&past.views)
+                ..ClusterView::from_log(&past.views.hosts, past.views.applied())
             },
             None => present,
         }

@@ -27,7 +27,7 @@ pub(super) struct FakeHealth(pub(super) Arc<World>);
 
 impl Health for FakeHealth {
     fn own_report(&self) -> Arc<HostHealth> {
-        let servers = self.0.views().compute.server_named("bank1").map(|server| {
+        let servers = self.0.views().compute.inventory().server_named("bank1").map(|server| {
             let endings = ServerEndings {
                 count: 2,
                 cause: "exit code 1".to_owned(),
@@ -49,7 +49,7 @@ impl Health for FakeHealth {
                 },
             )
         });
-        let busy = self.0.views().compute.server_named("busy").map(|server| {
+        let busy = self.0.views().compute.inventory().server_named("busy").map(|server| {
             let service = Service {
                 calls: Some(2),
                 ..Service::default()
@@ -101,7 +101,7 @@ impl Health for FakeHealth {
             query
                 .servers
                 .iter()
-                .filter_map(|id| views.compute.server(*id))
+                .filter_map(|id| views.compute.inventory().server(*id))
                 .map(|server| Phone {
                     account: server.profile.name.clone(),
                     until: server.created_at.into(),
@@ -134,7 +134,7 @@ impl AlertFixture {
             .world
             .views()
             .compute
-            .server_named("pbx1")
+            .inventory().server_named("pbx1")
             .unwrap()
             .place
             .host;
@@ -156,7 +156,7 @@ impl AlertFixture {
         let mut findings = Findings::default();
         world.advance(Duration::from_secs(seconds));
         for name in silent {
-            let about = AlertTarget::server(world.views().compute.server_named(name).unwrap());
+            let about = AlertTarget::server(world.views().compute.inventory().server_named(name).unwrap());
             findings.add(
                 about.alert(
                     AlertKind::ServerSilent,
@@ -349,7 +349,7 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
     let host = &fixture.host;
     let pool_gone_alert = {
         let compute = &host.world.views().compute;
-        let place = &compute.server_named("pbx1").unwrap().place;
+        let place = &compute.inventory().server_named("pbx1").unwrap().place;
         let alert = AlertTarget::pool(place.host, &place.pool).alert(
             AlertKind::PoolGone,
             "the pool is gone",
@@ -357,7 +357,7 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
         );
         log_format::event::Alert {
             reporter: Some(place.host),
-            ..with_servers(alert, compute.servers())
+            ..with_servers(alert, compute.inventory().servers())
         }
     };
     host.world.submit_command(CommandBody::mail(AlertsRaised {
@@ -528,7 +528,7 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
             host.world
                 .views()
                 .compute
-                .server_named("pbx1")
+                .inventory().server_named("pbx1")
                 .unwrap()
                 .clone()
         };
@@ -548,7 +548,7 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
                 .world
                 .views()
                 .compute
-                .tasks()
+                .inventory().tasks()
                 .filter(is_restart)
                 .count();
             run_due_steps(&host);

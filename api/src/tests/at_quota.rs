@@ -192,7 +192,7 @@ fn resources_used(host: &Host) -> [u64; 5] {
         Resource::Disk,
         Resource::Addresses,
     ]
-    .map(|resource| views.compute.amount_used(&views.accounts, "bank", resource))
+    .map(|resource| views.compute.customers().amount_used(&views.accounts, "bank", resource))
 }
 
 #[tokio::test]
@@ -231,7 +231,7 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
             .fold([PREFIX, route.path].concat(), |path, (name, value)| {
                 path.replace(name, value)
             });
-        let tasks = host.world.views().compute.tasks().count();
+        let tasks = host.world.views().compute.inventory().tasks().count();
         let answer = match route.path {
             "/vps-imports" => {
                 customer
@@ -258,7 +258,7 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
             }
         }
         assert!(
-            outcome == Outcome::Free || host.world.views().compute.tasks().count() == tasks,
+            outcome == Outcome::Free || host.world.views().compute.inventory().tasks().count() == tasks,
             "{description}"
         );
         assert!(

@@ -14,7 +14,7 @@ const PATH: &str = "/api/v1/vps-batches";
 impl FailoverFixture {
     /// The leader does all that is due, while no host answers anything.
     fn run_leader(&self) {
-        let revision = || self.host.world.views().compute.revision();
+        let revision = || self.host.world.views().compute.inventory().revision();
         let mut before = None;
         while before.replace(revision()) != Some(revision()) {
             self.report(A, Report::Due);
@@ -34,7 +34,7 @@ impl FailoverFixture {
             .world
             .views()
             .compute
-            .server_named(name)
+            .inventory().server_named(name)
             .unwrap()
             .clone();
         self.report(
@@ -162,7 +162,7 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
             .world
             .views()
             .compute
-            .server_named(name)
+            .inventory().server_named(name)
             .unwrap()
             .place
             .host
@@ -192,7 +192,7 @@ async fn a_move_that_waits_for_a_call_holds_up_no_other() {
             .world
             .views()
             .compute
-            .open_tasks()
+            .inventory().open_tasks()
             .filter(|task| task.awaits_idle())
             .count(),
         5
@@ -208,7 +208,7 @@ async fn copies_share_a_run_and_each_server_has_its_own_result() {
             .world
             .views()
             .compute
-            .plan("fast")
+            .copies().plan("fast")
             .unwrap()
             .runs
             .len()
@@ -466,7 +466,7 @@ async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() 
         .world
         .views()
         .compute
-        .batches()
+        .inventory().batches()
         .next()
         .unwrap()
         .order

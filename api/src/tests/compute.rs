@@ -189,7 +189,7 @@ pub(super) fn run_due_steps(host: &Host) {
             .world
             .views()
             .compute
-            .open_tasks()
+            .inventory().open_tasks()
             .find_map(|task| Some((task.id, task.step()?)));
         let Some((task, step)) = due else { return };
         submit_report(

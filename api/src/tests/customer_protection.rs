@@ -43,7 +43,7 @@ fn guess_passwords(host: &Host, source: &str, server: &str) {
         .world
         .views()
         .compute
-        .server_named(server)
+        .inventory().server_named(server)
         .unwrap()
         .profile
         .addresses()
@@ -450,7 +450,7 @@ async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_o
             .world
             .views()
             .compute
-            .server_named(server)
+            .inventory().server_named(server)
             .unwrap()
             .profile
             .addresses()

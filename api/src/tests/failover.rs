@@ -86,7 +86,7 @@ impl FailoverFixture {
     }
 
     fn set_policy(&self, host: HostId, policy: LeasePolicy) {
-        let replaced = self.host.world.views().compute.leases_of(host).since;
+        let replaced = self.host.world.views().compute.inventory().leases_of(host).since;
         self.report(
             host,
             Report::LeasePolicy {
@@ -99,13 +99,13 @@ impl FailoverFixture {
     /// The hosts that answer do every step that is due, but end no wait for calls.
     pub(super) fn run_due_steps(&self) {
         for _ in 0..MAX_STEPS {
-            let task_count = || self.host.world.views().compute.tasks().count();
+            let task_count = || self.host.world.views().compute.inventory().tasks().count();
             let before = task_count();
             self.report(A, Report::Due);
             let due = {
                 let compute = &self.host.world.views().compute;
-                let mut tasks = compute.open_tasks().filter(|task| {
-                    !task.awaits_idle() && compute.down_since(task.host()).is_none()
+                let mut tasks = compute.inventory().open_tasks().filter(|task| {
+                    !task.awaits_idle() && compute.inventory().down_since(task.host()).is_none()
                 });
                 let step = tasks.find_map(|task| Some((task.host(), task.id, task.step()?)));
                 let step = step.map(|(host, task, step)| {
@@ -119,13 +119,13 @@ impl FailoverFixture {
                         },
                     )
                 });
-                let mut started = compute.servers().filter(|server| {
+                let mut started = compute.inventory().servers().filter(|server| {
                     server.is_on
                         && !matches!(server.condition.0, Condition::Running(_))
-                        && compute.down_since(server.place.host).is_none()
+                        && compute.inventory().down_since(server.place.host).is_none()
                 });
                 let condition = Condition::Running(None);
-                let is_quiet = compute.open_tasks().next().is_none();
+                let is_quiet = compute.inventory().open_tasks().next().is_none();
                 let start = if is_quiet { started.next() } else { None };
                 step.or(start.map(|server| {
                     (
@@ -152,8 +152,8 @@ impl FailoverFixture {
         let (host, task, step) = {
             let compute = &self.host.world.views().compute;
             let task = compute
-                .open_tasks()
-                .find(|task| task.server() == compute.server_named(name).map(|server| server.id))
+                .inventory().open_tasks()
+                .find(|task| task.server() == compute.inventory().server_named(name).map(|server| server.id))
                 .unwrap();
             (task.host(), task.id, task.step().unwrap())
         };
@@ -186,7 +186,7 @@ impl FailoverFixture {
             .world
             .views()
             .compute
-            .server_named(name)
+            .inventory().server_named(name)
             .unwrap()
             .id;
         self.report(A, Report::FailOver(id));
@@ -200,7 +200,7 @@ impl FailoverFixture {
                 .world
                 .views()
                 .compute
-                .open_tasks()
+                .inventory().open_tasks()
                 .map(|task| task.id),
         );
         for task in waiting {

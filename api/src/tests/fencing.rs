@@ -31,7 +31,7 @@ async fn on_one_switch() -> FailoverFixture {
         .world
         .views()
         .compute
-        .network("LAN")
+        .networks().network("LAN")
         .unwrap()
         .clone();
     for host in [A, B] {
@@ -52,8 +52,8 @@ fn arm_gateway_fence(fixture: &FailoverFixture) {
         let compute = &fixture.host.world.views().compute;
         Vec::from_iter(
             compute
-                .servers()
-                .filter_map(|server| Some((server.id, compute.fence_of(server.id)?.since))),
+                .inventory().servers()
+                .filter_map(|server| Some((server.id, compute.failover().fence_of(server.id)?.since))),
         )
     };
     fixture.report(B, Report::Fencing(FencingReport::Staged(stages)));
@@ -129,7 +129,7 @@ async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
         .world
         .views()
         .compute
-        .server_named("busy")
+        .inventory().server_named("busy")
         .unwrap()
         .id;
     for (answer, state, expected_start) in [

@@ -198,10 +198,10 @@ pub(super) fn alerts_of_kind(host: &Host, kind: &str) -> usize {
 pub(super) fn manifest_of(host: &Host, name: &str) -> Value {
     let compute = &host.world.views().compute;
     let manifest: Manifest = Manifests {
-        compute,
+        servers: compute.servers(),
         cluster: FixedMetrics.cluster(),
     }
-    .of_server(compute.server_named(name).unwrap());
+    .of_server(compute.inventory().server_named(name).unwrap());
     json!(manifest)
 }
 
@@ -504,7 +504,7 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     assert!(!tenant.get("/api/v1/datasets").await.body.contains("cloud"));
 
     assert_eq!(alerts_of_kind(&host, "repository-failing"), 0);
-    let task = host.world.views().compute.open_tasks().next().unwrap().id;
+    let task = host.world.views().compute.inventory().open_tasks().next().unwrap().id;
     let result = Err(Problem::new(ProblemCode::Invalid, "wrong password"));
     submit_report(
         &host,

@@ -38,7 +38,7 @@ impl ResourceMetrics for FakeMetrics {
             .0
             .views()
             .compute
-            .servers()
+            .inventory().servers()
             .map(|server| (server.id, resource_metrics.clone()))
             .collect();
         let host = HostLoad {
@@ -102,7 +102,7 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
         .world
         .views()
         .compute
-        .server_named("bank1")
+        .inventory().server_named("bank1")
         .unwrap()
         .profile
         .customer

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use log_format::event::{Alert, RecoveryPoint, Subject, TaskKind};
-use log_format::ids::HostId;
+use log_format::event::{Alert, Subject};
 
 use super::AlertKind;
-use crate::decide::{FailoverHold, OutageReason, Server, Task};
+use super::outcomes::{FailoverOutcome, failover_outcome};
+use crate::decide::FailoverHold;
 use crate::read::Hosting;
 
 /// A longer headline is replaced by the title of the alert's kind.
@@ -21,65 +21,6 @@ const HOST_OUTAGE_KINDS: [AlertKind; 7] = [
     AlertKind::PoolGone,
     AlertKind::PoolReadOnly,
 ];
-
-/// What happens to a server during an outage of its host. Sentences list the variants in this
-/// order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FailoverOutcome {
-    /// The cluster fails the server over to this host.
-    FailsOver(HostId),
-    /// A user has ordered a takeover by this host.
-    TakenOver(HostId),
-    /// The server has moved to this host.
-    HasLeft(HostId),
-    /// The server needs a manual takeover.
-    NeedsPerson,
-    /// No other host has a recovery point from which it could start the server.
-    NoPoint,
-    /// The gateway fence may keep the server on the network, and no standby has reported whether it
-    /// answers.
-    Unknown,
-    /// The server answers on the phones' network. Or it needs no lease, and its host's only fault
-    /// is that it renews no leases.
-    StaysPluggedIn,
-}
-
-impl FailoverOutcome {
-    /// The name in the API.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::FailsOver(_) => "failing_over",
-            Self::TakenOver(_) => "being_taken_over",
-            Self::HasLeft(_) => "moved",
-            Self::NeedsPerson => "needs_person",
-            Self::NoPoint => "no_point",
-            Self::Unknown => "unknown",
-            Self::StaysPluggedIn => "stays_plugged_in",
-        }
-    }
-
-    /// The host to which the server goes.
-    pub const fn target(self) -> Option<HostId> {
-        match self {
-            Self::FailsOver(to) | Self::TakenOver(to) | Self::HasLeft(to) => Some(to),
-            Self::NeedsPerson | Self::NoPoint | Self::Unknown | Self::StaysPluggedIn => None,
-        }
-    }
-
-    /// Describes this outcome, in the singular or plural according to `servers`.
-    pub const fn describe(self, servers: usize) -> &'static str {
-        let (singular, plural) = match self {
-            Self::FailsOver(_) => ("fails over", "fail over"),
-            Self::TakenOver(_) => ("is being taken over", "are being taken over"),
-            Self::HasLeft(_) => ("has moved", "have moved"),
-            Self::NeedsPerson => ("waits for you", "wait for you"),
-            Self::NoPoint => ("has no replica", "have no replica"),
-            Self::Unknown => ("may run on", "may run on"),
-            Self::StaysPluggedIn => ("runs on", "run on"),
-        };
-        if servers == 1 { singular } else { plural }
-    }
-}
 
 /// A row in an alert's table of affected servers.
 #[derive(Debug, Clone, Copy)]
@@ -106,21 +47,25 @@ pub fn affected_servers<'a>(
             None
         };
     let row = |server: &'a Subject| {
-        let existing_server = host.and(hosting.compute.server(server.id));
+        let existing_server = host.and(hosting.compute.inventory().server(server.id));
         let (outcome, point) = existing_server
             .zip(host)
-            .map(|(server, host)| failover_outcome(hosting, server, host))
+            .map(|(server, host)| {
+                failover_outcome(hosting.context(), hosting.compute.failover(), server, host)
+            })
             .unzip();
         let outage_since = existing_server
-            .and_then(|server| hosting.compute.outage_of(server))
+            .and_then(|server| hosting.compute.networks().outage_of(server))
             .map_or(alert.since, |(_, outage_since)| outage_since);
         let outage_since = hosting
             .compute
+            .failover()
             .unanswered_since(server.id)
             .map_or(outage_since, |silent| silent.max(outage_since));
         let hold = existing_server.and_then(|server| {
             hosting
                 .compute
+                .failover()
                 .failover_decision(server, hosting.now)?
                 .err()
         });
@@ -168,61 +113,5 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
         trouble
     } else {
         format!("{trouble}. {groups}")
-    }
-}
-
-/// The failover outcome of a server of this host, with the recovery point from which it would
-/// start.
-pub(super) fn failover_outcome<'a>(
-    hosting: Hosting<'a>,
-    server: &'a Server,
-    host: HostId,
-) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
-    let compute = hosting.compute;
-    if server.place.host != host {
-        return (FailoverOutcome::HasLeft(server.place.host), None);
-    }
-    let is_leaving = |task: &&Task| task.server() == Some(server.id) && compute.is_failover(task);
-    if let Some(task) = compute
-        .takeover_of(server)
-        .or_else(|| compute.open_tasks().find(is_leaving))
-        && let Some(to) = task.work.target()
-    {
-        let outcome = if compute.is_failover(task) {
-            FailoverOutcome::FailsOver(to.host)
-        } else {
-            FailoverOutcome::TakenOver(to.host)
-        };
-        let point = if let TaskKind::Takeover { point, .. } = task.work {
-            Some(point)
-        } else {
-            None
-        };
-        return (
-            outcome,
-            point.and_then(|point| compute.point(server.id, point, to)),
-        );
-    }
-    let outage = compute.outage_of(server).map(|(outage, _)| outage);
-    let is_leased = compute.is_leased(server) && compute.has_lease(server);
-    match (
-        compute.failover_decision(server, hosting.now),
-        outage,
-        compute.best_recovery(server),
-    ) {
-        (_, None, _) if compute.is_answering(server.id) => (FailoverOutcome::StaysPluggedIn, None),
-        (_, Some(OutageReason::Host), _) if hosting.may_still_be_running(server) => {
-            (FailoverOutcome::Unknown, None)
-        }
-        (Some(Ok(recovery)), Some(OutageReason::Uplink), _) => {
-            (FailoverOutcome::FailsOver(recovery.host), None)
-        }
-        (Some(Ok(recovery)), ..) => (FailoverOutcome::FailsOver(recovery.host), recovery.point),
-        (_, Some(OutageReason::Uplink), _) => (FailoverOutcome::NeedsPerson, None),
-        (_, Some(OutageReason::Host), _) if hosting.is_active(host) && !is_leased => {
-            (FailoverOutcome::StaysPluggedIn, None)
-        }
-        (.., Some(recovery)) => (FailoverOutcome::NeedsPerson, recovery.point),
-        (.., None) => (FailoverOutcome::NoPoint, None),
     }
 }

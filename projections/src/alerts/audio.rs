@@ -12,7 +12,7 @@ pub(super) fn find_server_alerts(
 ) {
     let remedy = format!(
         "`palisade server calls {} --bad` has the calls and the evidence",
-        target.subject.name
+        target.name()
     );
     for (kind, outcome, side) in [
         (
@@ -61,7 +61,7 @@ fn add_finding(
         Outcome::Fails(calls) => {
             let text = format!(
                 "{}: {calls} recent calls had bad audio because of {side}",
-                target.subject.name
+                target.name()
             );
             findings.found.push(target.alert(kind, &text, remedy));
         }

@@ -4,20 +4,25 @@ use std::time::Duration;
 
 use log_format::event::{Alert, CertificateFailed, SubjectKind};
 
-use super::{AlertKind, AlertTarget, Findings, with_error};
+use super::{AlertContext, AlertKind, AlertTarget, Findings, with_error};
 use crate::decide::Certificate;
-use crate::read::{Hosting, moment};
+use crate::networks::Networks;
+use crate::read::moment;
 
 /// How long a renewal may be queued before it counts as failing.
 const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
 
-pub(super) fn find_alerts(hosting: Hosting<'_>, findings: &mut Findings) {
+pub(super) fn find_alerts(
+    context: AlertContext<'_>,
+    networks: Networks<'_>,
+    findings: &mut Findings,
+) {
     let is_needed = |certificate: &Certificate<'_>| {
-        certificate
-            .server
-            .is_none_or(|server| server.is_on || hosting.compute.taken_over_by(server.id).is_some())
+        certificate.server.is_none_or(|server| {
+            server.is_on || networks.sites().taken_over_by(server.id).is_some()
+        })
     };
-    for certificate in hosting.compute.certificates().filter(is_needed) {
+    for certificate in networks.certificates().filter(is_needed) {
         let Some(name) = certificate.names.first() else {
             continue;
         };
@@ -28,7 +33,7 @@ pub(super) fn find_alerts(hosting: Hosting<'_>, findings: &mut Findings) {
             )
         };
         match (
-            issuance_alert(hosting, certificate, name, target),
+            issuance_alert(context, certificate, name, target),
             certificate
                 .installed()
                 .map(|certificate_installed| &certificate_installed.problem),
@@ -57,19 +62,19 @@ pub(super) fn find_alerts(hosting: Hosting<'_>, findings: &mut Findings) {
 }
 
 fn issuance_alert(
-    hosting: Hosting<'_>,
+    context: AlertContext<'_>,
     certificate: Certificate<'_>,
     name: &str,
     target: impl Fn() -> AlertTarget,
 ) -> Option<Alert> {
     let failure = certificate.record.failed.as_ref();
     let (kind, text) = match &certificate.record.issued {
-        Some(issued) if issued.expires_at <= hosting.now => (
+        Some(issued) if issued.expires_at <= context.now => (
             AlertKind::CertificateExpired,
             format!("the certificate for {name} has expired"),
         ),
         Some(issued)
-            if failure.is_some() || hosting.now.since(issued.renew_at) > TIME_FOR_RENEWAL =>
+            if failure.is_some() || context.now.since(issued.renew_at) > TIME_FOR_RENEWAL =>
         {
             (
                 AlertKind::CertificateFailing,

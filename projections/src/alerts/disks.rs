@@ -3,8 +3,7 @@
 use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, PoolLiveness};
 use log_format::event::{Alert, PoolRef};
 
-use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
-use crate::read::Hosting;
+use super::{AlertContext, AlertKind, AlertTarget, Findings, with_error, with_servers};
 
 const KINDS: [AlertKind; 5] = [
     AlertKind::PoolDiskFailing,
@@ -15,7 +14,7 @@ const KINDS: [AlertKind; 5] = [
 ];
 
 pub(super) fn find_alerts(
-    hosting: Hosting<'_>,
+    context: AlertContext<'_>,
     place: &PoolRef,
     liveness: &PoolLiveness,
     findings: &mut Findings,
@@ -24,14 +23,14 @@ pub(super) fn find_alerts(
         liveness
             .flaws
             .iter()
-            .map(|flaw| alert_for_flaw(hosting, place, flaw)),
+            .map(|flaw| alert_for_flaw(context, place, flaw)),
     );
     let target = AlertTarget::pool(place.host, &place.pool);
     match liveness.has_failing_disk {
         None => findings.undecided.extend(KINDS.map(|kind| target.id(kind))),
         // An engine service of version 0.2.0 reports no details.
         Some(true) if liveness.flaws.is_empty() => {
-            let host = hosting.host_name(place.host);
+            let host = context.host_name(place.host);
             let pool = &place.pool;
             let text = format!("{host}: a disk of the pool {pool} is missing or has errors");
             let remedy = "`systemctl restart palisade-engines` there lets this alert name it";
@@ -44,12 +43,12 @@ pub(super) fn find_alerts(
 }
 
 fn alert_for_flaw(
-    hosting: Hosting<'_>,
+    context: AlertContext<'_>,
     PoolRef { host, pool }: &PoolRef,
     flaw: &PoolFlaw,
 ) -> Alert {
     let target = AlertTarget::pool(*host, pool);
-    let host = hosting.host_name(*host);
+    let host = context.host_name(*host);
     let alert = |kind, text: String, remedy: String| {
         target.alert(kind, &format!("{host}: {text}"), &remedy)
     };
@@ -101,8 +100,8 @@ fn alert_for_flaw(
                                      path,
                                      is_copy,
                                  }: &DamagedFile| {
-                let owner = hosting
-                    .compute
+                let owner = context
+                    .inventory
                     .server(*server)
                     .map_or("an image or a removed server", |server| {
                         &server.profile.name
@@ -126,8 +125,8 @@ fn alert_for_flaw(
             );
             with_servers(
                 damage_alert,
-                hosting
-                    .compute
+                context
+                    .inventory
                     .servers()
                     .filter(|server| files.iter().any(|file| file.server == server.id)),
             )

@@ -5,15 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::affected::{FailoverOutcome, failover_outcome};
-use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
+use super::outcomes::{FailoverOutcome, failover_outcome, is_former_host};
+use super::{AlertContext, AlertKind, AlertTarget, Findings, with_error, with_servers};
 use crate::decide::{Dependence, FailoverHold, Server, Task};
 use crate::plan::lapses::FAULT_SETTLES;
 use log_format::event::{Alert, TaskKind, TaskOutcome};
 use log_format::ids::HostId;
 use log_format::time::{Timestamp, format_seconds};
 
-use crate::read::{Hosting, is_former_host};
+use crate::failover::Failover;
 
 /// The maximum number of servers that are named for one outcome.
 const MAX_NAMED: usize = 8;
@@ -25,43 +25,43 @@ const MAX_REASON_CHARACTERS: usize = 250;
 /// Adds each server's failover outcome, and the commands that an administrator needs, to the alert
 /// about a host that is down. The servers have been off the network since `since`.
 pub(super) fn with_outcomes(
-    hosting: Hosting<'_>,
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
     mut alert: Alert,
     host: HostId,
     since: Timestamp,
 ) -> Alert {
-    let running_servers = hosting
-        .compute
+    let running_servers = context
+        .inventory
         .servers_by_priority(host)
         .into_iter()
         .filter(|server| server.is_on);
     let servers = Vec::from_iter(
         running_servers
-            .chain(taken_over_servers(hosting, &alert, host))
+            .chain(taken_over_servers(context, &alert, host))
             .take(Alert::MAX_SERVERS),
     );
     let mut outcomes: BTreeMap<(FailoverOutcome, bool), Vec<String>> = BTreeMap::new();
     let mut needs_force = false;
     let mut may_need_person = false;
     for server in &servers {
-        let (outcome, point) = failover_outcome(hosting, server, host);
-        let since = hosting.compute.unanswered_since(server.id).unwrap_or(since);
+        let (outcome, point) = failover_outcome(context, failover, server, host);
+        let since = failover.unanswered_since(server.id).unwrap_or(since);
         let age = point.map(|point| format_seconds(since.since(point.taken_at).as_secs()));
         let age = age
             .map(|age| format!(" (recovery point {age} old)"))
             .unwrap_or_default();
-        let is_answering =
-            outcome == FailoverOutcome::StaysPluggedIn && hosting.compute.is_answering(server.id);
+        let is_answering = outcome == FailoverOutcome::StaysPluggedIn
+            && failover.networks().is_answering(server.id);
         may_need_person |=
-            outcome == FailoverOutcome::Unknown && hosting.compute.best_recovery(server).is_some();
+            outcome == FailoverOutcome::Unknown && failover.best_recovery(server).is_some();
         outcomes
             .entry((outcome, is_answering))
             .or_default()
             .push(format!("{}{age}", server.profile.name));
-        needs_force |=
-            outcome == FailoverOutcome::NeedsPerson && !hosting.compute.has_lease(server);
+        needs_force |= outcome == FailoverOutcome::NeedsPerson && !failover.has_lease(server);
     }
-    let name = hosting.host_name(host);
+    let name = context.host_name(host);
     if outcomes.contains_key(&(FailoverOutcome::NeedsPerson, false)) {
         alert.remedy += &format!("; {}", takeover_remedy(&name, needs_force));
     } else if may_need_person {
@@ -73,10 +73,10 @@ pub(super) fn with_outcomes(
     if outcomes.contains_key(&(FailoverOutcome::NoPoint, false)) {
         alert.remedy += "; if it stays away, switch it off, and delete and restore the servers without a recovery point";
     }
-    if hosting
-        .compute
+    if failover
+        .copies()
         .abandoned_on(host)
-        .any(|(id, _)| hosting.compute.server(id).is_none())
+        .any(|(id, _)| context.inventory.server(id).is_none())
     {
         alert.remedy +=
             "; deleted servers may still run there, so switch it off or connect it again";
@@ -93,7 +93,7 @@ pub(super) fn with_outcomes(
         outcomes
             .into_iter()
             .map(|((outcome, is_answering), names)| {
-                let description = outcome_text(hosting, outcome, is_answering, names.len());
+                let description = outcome_text(context, outcome, is_answering, names.len());
                 (names, format!(" {description}"))
             }),
     );
@@ -106,11 +106,11 @@ pub(super) fn with_outcomes(
 /// The servers that have been taken over since a host went down. The recorded alert remembers them
 /// for longer than the state keeps their tasks.
 pub(super) fn taken_over_servers<'a>(
-    hosting: Hosting<'a>,
+    context: AlertContext<'a>,
     alert: &Alert,
     host: HostId,
 ) -> impl Iterator<Item = &'a Server> + use<'a> {
-    let since = hosting.compute.down_since(host).unwrap_or(alert.since);
+    let since = context.inventory.down_since(host).unwrap_or(alert.since);
     let is_recent = |task: &&Task| task.end.as_ref().is_none_or(|(at, _)| since <= *at);
     let is_takeover = |task: &&Task| {
         matches!(
@@ -118,15 +118,13 @@ pub(super) fn taken_over_servers<'a>(
             (TaskKind::Takeover { .. }, Some((_, TaskOutcome::Completed)))
         )
     };
-    let recorded = hosting
-        .views
-        .mail
+    let recorded = context
         .alerts
         .get(&alert.id)
         .into_iter()
         .flat_map(|open| &open.alert.servers);
-    let ids = hosting
-        .compute
+    let ids = context
+        .inventory
         .tasks()
         .take_while(is_recent)
         .filter(is_takeover)
@@ -134,18 +132,18 @@ pub(super) fn taken_over_servers<'a>(
         .chain(recorded.map(|server| server.id));
     BTreeSet::from_iter(ids)
         .into_iter()
-        .filter_map(move |id| hosting.compute.server(id))
+        .filter_map(move |id| context.inventory.server(id))
         .filter(move |server| is_former_host(server, host))
 }
 
 fn outcome_text(
-    hosting: Hosting<'_>,
+    context: AlertContext<'_>,
     outcome: FailoverOutcome,
     is_answering: bool,
     server_count: usize,
 ) -> String {
     let verb = |singular, plural| if server_count == 1 { singular } else { plural };
-    let name = |host| hosting.host_name(host);
+    let name = |host| context.host_name(host);
     match outcome {
         FailoverOutcome::FailsOver(to) => format!(
             "{} over to {} automatically",
@@ -220,40 +218,48 @@ fn with_reasons(alert: Alert, servers: &[(&Server, String)]) -> Alert {
     )
 }
 
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    for host in hosting.compute.engine_hosts() {
+pub(super) fn find(context: AlertContext<'_>, failover: Failover<'_>, findings: &mut Findings) {
+    for host in context.inventory.engine_hosts() {
         findings.found.extend(
-            held_failover_alert(hosting, host)
+            held_failover_alert(context, failover, host)
                 .into_iter()
-                .chain(stuck_drain_alert(hosting, host)),
+                .chain(stuck_drain_alert(context, failover, host)),
         );
     }
 }
 
 /// The alert about held failovers. It becomes due together with the alert about the host, so that
 /// both share a mail.
-fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
-    let is_down = hosting.compute.down_since(host).is_some();
-    let min_outage = match hosting.is_active(host) {
-        true if hosting.compute.capabilities_of(host).is_err() => AlertKind::EnginesDown.patience(),
+fn held_failover_alert(
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
+    host: HostId,
+) -> Option<Alert> {
+    let is_down = context.inventory.down_since(host).is_some();
+    let min_outage = match context.is_active(host) {
+        true if context.inventory.capabilities_of(host).is_err() => {
+            AlertKind::EnginesDown.patience()
+        }
         true if !is_down => Some(FAULT_SETTLES),
         true | false => None,
     };
-    if !(is_down || hosting.compute.faults_of(host).next().is_some()) {
+    if !(is_down || context.inventory.faults_of(host).next().is_some()) {
         return None;
     }
-    let has_long_lease = hosting
+    let has_long_lease = context
+        .inventory
         .long_lease_until(host)
-        .is_some_and(|until| hosting.now < until);
-    let is_out_of_service = |server: &&Server| !has_long_lease || hosting.has_fallen_silent(server);
+        .is_some_and(|until| context.now < until);
+    let is_out_of_service =
+        |server: &&Server| !has_long_lease || failover.has_fallen_silent(server);
     let has_lasted = |server: &&Server| {
-        hosting
-            .compute
+        failover
+            .networks()
             .outage_of(server)
-            .is_some_and(|(_, since)| min_outage <= Some(hosting.now.since(since)))
+            .is_some_and(|(_, since)| min_outage <= Some(context.now.since(since)))
     };
-    let servers = hosting
-        .compute
+    let servers = context
+        .inventory
         .servers_by_priority(host)
         .into_iter()
         .filter(is_out_of_service)
@@ -261,19 +267,16 @@ fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let holds = servers.filter_map(|server| {
         Some((
             server,
-            hosting
-                .compute
-                .failover_decision(server, hosting.now)?
-                .err()?,
+            failover.failover_decision(server, context.now)?.err()?,
         ))
     });
     // A server without a lease runs on if only Palisade or its engine service has stopped.
-    let has_stopped = hosting.long_lease_until(host).is_some() || hosting.is_active(host);
+    let has_stopped = context.inventory.long_lease_until(host).is_some() || context.is_active(host);
     let holds =
         Vec::from_iter(holds.filter(|(_, hold)| !has_stopped || *hold != FailoverHold::NoLease));
     // Without a held failover there is no alert.
     holds.first()?;
-    let name = hosting.host_name(host);
+    let name = context.host_name(host);
     let needs_force = holds.iter().any(|(_, hold)| *hold == FailoverHold::NoLease);
     let remedy = format!(
         "find out whether {name} comes back soon; if not, {}",
@@ -283,7 +286,7 @@ fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let reasons = Vec::from_iter(
         holds
             .iter()
-            .map(|(server, hold)| (*server, hosting.hold_text(server, *hold))),
+            .map(|(server, hold)| (*server, failover.hold_text(server, *hold))),
     );
     Some(with_reasons(
         AlertTarget::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy),
@@ -293,11 +296,16 @@ fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
 
 /// The alert about a drained host that phones still need to reach servers that have left it. A
 /// server whose hook is still running does not count, since it needs no manual action yet.
-fn still_needed_alert(hosting: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
-    let mut dependents = hosting.compute.dependents_of(host);
+fn still_needed_alert(
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
+    host: HostId,
+    name: &str,
+) -> Option<Alert> {
+    let mut dependents = failover.networks().dependents_of(host);
     dependents.retain(|(.., dependence)| *dependence != Dependence::HookPending);
     let (_, remedy) = dependents.first().map(|(server, address, dependence)| {
-        hosting.dependence_text(host, server, *address, *dependence)
+        failover.dependence_text(context, host, server, *address, *dependence)
     })?;
     let text = format!("phones still need {name} to reach servers that have left it");
     let alert = AlertTarget::host(host, name).alert(AlertKind::DrainStuck, &text, &remedy);
@@ -309,18 +317,22 @@ fn still_needed_alert(hosting: Hosting<'_>, host: HostId, name: &str) -> Option<
 
 /// The alert about a drain that cannot finish. A drained host that is down has its own alert
 /// instead, since none of its servers can move.
-fn stuck_drain_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
-    hosting
-        .compute
+fn stuck_drain_alert(
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
+    host: HostId,
+) -> Option<Alert> {
+    context
+        .inventory
         .drain_of(host)
-        .filter(|drain| drain.is_draining && !hosting.compute.is_away(host))?;
-    let progress = hosting.compute.drain_progress(host).into_iter();
-    let stuck = Vec::from_iter(
-        progress.filter_map(|(server, state)| Some((server, hosting.drain_problem(host, state)?))),
-    );
-    let name = hosting.host_name(host);
+        .filter(|drain| drain.is_draining && !context.inventory.is_away(host))?;
+    let progress = failover.drain_progress(host).into_iter();
+    let stuck = Vec::from_iter(progress.filter_map(|(server, state)| {
+        Some((server, failover.drain_problem(context, host, state)?))
+    }));
+    let name = context.host_name(host);
     if stuck.is_empty() {
-        return still_needed_alert(hosting, host, &name);
+        return still_needed_alert(context, failover, host, &name);
     }
     let remedy = format!(
         "make room on another host; `palisade host drain {name}` repeats failed moves, and \

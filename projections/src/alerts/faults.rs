@@ -4,28 +4,37 @@ use log_format::event::{Alert, HostFault};
 use log_format::ids::HostId;
 
 use super::failover::{taken_over_servers, with_outcomes};
-use super::{AlertKind, AlertTarget, Findings, with_servers};
-use crate::read::Hosting;
+use super::{AlertContext, AlertKind, AlertTarget, Findings, with_servers};
+use crate::failover::Failover;
 
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    for host in hosting
-        .compute
+pub(super) fn find(context: AlertContext<'_>, failover: Failover<'_>, findings: &mut Findings) {
+    for host in context
+        .inventory
         .engine_hosts()
-        .filter(|host| hosting.compute.faults_of(*host).next().is_some())
+        .filter(|host| context.inventory.faults_of(*host).next().is_some())
     {
-        let target = AlertTarget::host(host, &hosting.host_name(host));
-        if !hosting.is_active(host) || hosting.compute.capabilities_of(host).is_err() {
+        let target = AlertTarget::host(host, &context.host_name(host));
+        if !context.is_active(host) || context.inventory.capabilities_of(host).is_err() {
             // The alert about the host or its engine service covers a stall.
             findings.undecided.insert(target.id(AlertKind::HostStalled));
         } else {
-            findings.found.extend(stalled_alert(hosting, &target, host));
+            findings
+                .found
+                .extend(stalled_alert(context, failover, &target, host));
         }
-        findings.found.extend(uplink_alert(hosting, &target, host));
+        findings
+            .found
+            .extend(uplink_alert(context, failover, &target, host));
     }
 }
 
-fn stalled_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
-    let since = hosting.compute.fault_since(host, &HostFault::Stalled)?;
+fn stalled_alert(
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
+    target: &AlertTarget,
+    host: HostId,
+) -> Option<Alert> {
+    let since = context.inventory.fault_since(host, &HostFault::Stalled)?;
     let text = format!(
         "{} has stalled; it answers, but cannot write its log or renew its leases",
         target.name()
@@ -35,20 +44,25 @@ fn stalled_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Op
         since,
         ..target.alert(AlertKind::HostStalled, &text, remedy)
     };
-    Some(if hosting.compute.has_leases(host) {
-        with_outcomes(hosting, alert, host, since)
+    Some(if context.inventory.has_leases(host) {
+        with_outcomes(context, failover, alert, host, since)
     } else {
         alert
     })
 }
 
-fn uplink_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
-    let lost_networks = hosting
-        .compute
+fn uplink_alert(
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
+    target: &AlertTarget,
+    host: HostId,
+) -> Option<Alert> {
+    let lost_networks = context
+        .inventory
         .faults_of(host)
         .filter_map(|(fault, since)| {
             if let HostFault::Uplink(name) = fault {
-                Some((hosting.compute.network(name)?, since))
+                Some((failover.networks().network(name)?, since))
             } else {
                 None
             }
@@ -67,20 +81,20 @@ fn uplink_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Opt
     );
     let remedy = format!(
         "{}; `palisade server move NAME --to HOST` moves a server without loss",
-        hosting.compute.uplink_advice(host, network)
+        failover.networks().uplink_advice(host, network)
     );
     let alert = Alert {
         since,
         ..target.alert(AlertKind::UplinkDown, &text, &remedy)
     };
-    let host_servers = hosting.compute.servers_by_priority(host).into_iter();
+    let host_servers = context.inventory.servers_by_priority(host).into_iter();
     let cut_off = host_servers.filter(|server| {
         server.is_on
-            && hosting
-                .compute
+            && context
+                .inventory
                 .lost_uplink(host, &server.profile.nics)
                 .is_some()
     });
-    let moved_servers = taken_over_servers(hosting, &alert, host);
+    let moved_servers = taken_over_servers(context, &alert, host);
     Some(with_servers(alert, cut_off.chain(moved_servers)))
 }

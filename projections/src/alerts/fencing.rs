@@ -3,43 +3,50 @@
 use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
 
-use super::{AlertKind, AlertTarget, Findings};
+use super::{AlertContext, AlertKind, AlertTarget, Findings};
 use crate::decide::{FenceGap, Server};
-use crate::read::Hosting;
+use crate::failover::Failover;
 
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    let compute = hosting.compute;
+pub(super) fn find(context: AlertContext<'_>, failover: Failover<'_>, findings: &mut Findings) {
     let misses_a_peer = |network: &ServerNetwork| {
-        let mut paths = compute
+        let mut paths = context
+            .inventory
             .engine_hosts()
-            .filter_map(|host| compute.path_of(host, &network.name));
+            .filter_map(|host| failover.networks().path_of(host, &network.name));
         paths.any(|path| path.peers.iter().any(|(_, is_heard)| !is_heard))
     };
-    if compute.networks().any(misses_a_peer) {
-        let present_hosts = compute
+    if failover.networks().all().any(misses_a_peer) {
+        let present_hosts = context
+            .inventory
             .engine_hosts()
-            .filter(|host| !compute.is_away(*host));
-        findings
-            .found
-            .extend(present_hosts.filter_map(|host| unheard_broadcasts_alert(hosting, host)));
+            .filter(|host| !context.inventory.is_away(*host));
+        findings.found.extend(
+            present_hosts.filter_map(|host| unheard_broadcasts_alert(context, failover, host)),
+        );
     }
 }
 
 /// The alert names no server, since all of them still work and no customer can fix the problem.
-fn unheard_broadcasts_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
-    let compute = hosting.compute;
+fn unheard_broadcasts_alert(
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
+    host: HostId,
+) -> Option<Alert> {
     let failed_test = |server: &Server| {
-        let FenceGap::Unheard(standby) = compute.fence_gap(server)? else {
+        let FenceGap::Unheard(standby) = failover.fence_gap(server)? else {
             return None;
         };
-        let network = compute.network(&server.profile.addresses().next()?.network)?;
-        (server.is_on && !compute.is_away(standby)).then_some((standby, network))
+        let network = failover
+            .networks()
+            .network(&server.profile.addresses().next()?.network)?;
+        (server.is_on && !context.inventory.is_away(standby)).then_some((standby, network))
     };
-    let (standby, network) = compute
+    let (standby, network) = context
+        .inventory
         .servers_by_priority(host)
         .into_iter()
         .find_map(failed_test)?;
-    let name = hosting.host_name(host);
+    let name = context.host_name(host);
     let ServerNetwork {
         name: network,
         bridge,
@@ -48,7 +55,7 @@ fn unheard_broadcasts_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert>
     let text = format!(
         "{name} and {} do not receive each other's broadcasts on the network {network}; its gateway does not fence the \
          servers that they share, so these leave the network when {name} loses the majority and its standbys",
-        hosting.host_name(standby)
+        context.host_name(standby)
     );
     let remedy = format!(
         "let the switch pass broadcasts between their bridges {bridge}, without port isolation; \

@@ -131,13 +131,19 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
     let running_servers = || {
         hosting
             .compute
+            .inventory()
             .servers()
             .filter(|server| server.is_on && server.place.host == host.id)
     };
     let start_remedy = "run `systemctl start palisade` there";
     let check_remedy = "check its power and its network, and `systemctl status palisade` there";
     let alert = match (
-        hosting.compute.leases_of(host.id).policy.absence,
+        hosting
+            .compute
+            .inventory()
+            .leases_of(host.id)
+            .policy
+            .absence,
         long_lease,
     ) {
         (None, _) => alert("", check_remedy),
@@ -164,9 +170,10 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
         }
     };
     let long_lease = long_lease.filter(|until| *until <= hosting.now);
-    match hosting.compute.down_since(host.id) {
+    match hosting.compute.inventory().down_since(host.id) {
         Some(_) => with_outcomes(
-            hosting,
+            hosting.context(),
+            hosting.compute.failover(),
             alert,
             host.id,
             since.max(long_lease.unwrap_or(since)),
@@ -183,7 +190,7 @@ fn servers_run_until_text(
 ) -> String {
     let (gateway_fenced, others): (Vec<&Server>, Vec<&Server>) = servers
         .iter()
-        .partition(|server| compute.is_kept_by_gateway(server));
+        .partition(|server| compute.failover().is_kept_by_gateway(server));
     let until = format!(
         "until {}, when they are self-fenced and automatic failovers begin",
         moment(end)
@@ -192,12 +199,12 @@ fn servers_run_until_text(
         format!("its servers run on, the replicated ones {until}")
     } else if others
         .iter()
-        .any(|server| compute.is_leased(server) && compute.has_lease(server))
+        .any(|server| compute.failover().is_leased(server) && compute.failover().has_lease(server))
     {
         format!("its servers run on, the replicated ones that no gateway fences {until}")
     } else if gateway_fenced
         .iter()
-        .all(|server| compute.is_answering(server.id))
+        .all(|server| compute.networks().is_answering(server.id))
     {
         "its servers answer and run on".to_owned()
     } else {
@@ -208,18 +215,20 @@ fn servers_run_until_text(
 fn engines_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
     let since = hosting
         .compute
+        .inventory()
         .host(host)
         .filter(|engine_host| !engine_host.is_answering)?
         .failed_at;
     let is_leased = |server: &&Server| {
         server.place.host == host
             && server.is_on
-            && hosting.compute.is_leased(server)
-            && hosting.compute.has_lease(server)
+            && hosting.compute.failover().is_leased(server)
+            && hosting.compute.failover().has_lease(server)
     };
     let (still_connected, unplugged): (Vec<&Server>, Vec<&Server>) =
-        (hosting.compute.servers().filter(is_leased)).partition(|server| {
-            hosting.compute.is_kept_by_gateway(server) || hosting.compute.is_answering(server.id)
+        (hosting.compute.inventory().servers().filter(is_leased)).partition(|server| {
+            hosting.compute.failover().is_kept_by_gateway(server)
+                || hosting.compute.networks().is_answering(server.id)
         });
     let text = format!("the engine service of {} does not answer", target.name());
     let alert = |text: &str| {
@@ -229,11 +238,12 @@ fn engines_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) 
             "run `systemctl restart palisade-engines` there",
         )
     };
-    let alert = if hosting.compute.down_since(host).is_none() {
+    let alert = if hosting.compute.inventory().down_since(host).is_none() {
         with_servers(
             alert(&text),
             hosting
                 .compute
+                .inventory()
                 .servers()
                 .filter(|server| server.is_on && server.place.host == host),
         )
@@ -244,13 +254,20 @@ fn engines_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) 
             "some of its"
         };
         with_outcomes(
-            hosting,
+            hosting.context(),
+            hosting.compute.failover(),
             alert(&format!("{text}, so {quantifier} servers are self-fenced")),
             host,
             since,
         )
     } else {
-        with_outcomes(hosting, alert(&text), host, since)
+        with_outcomes(
+            hosting.context(),
+            hosting.compute.failover(),
+            alert(&text),
+            host,
+            since,
+        )
     };
     Some(alert).filter(|alert| !alert.servers.is_empty())
 }

@@ -31,22 +31,30 @@ fn findings_about(
     now: Timestamp,
 ) -> Findings {
     let hosting = Hosting::new(views, now);
+    let context = hosting.context();
+    let compute = hosting.compute;
     let mut findings = Findings::default();
     findings.found.extend(cluster::cluster_alerts(views, now));
     hosts::find(hosting, cluster, &mut findings);
-    failover::find(hosting, &mut findings);
+    failover::find(context, compute.failover(), &mut findings);
     servers::find(hosting, &mut findings);
     remotes::find(hosting, &mut findings);
-    copies::find(hosting, cluster, only_servers, &mut findings);
-    faults::find(hosting, &mut findings);
-    fencing::find(hosting, &mut findings);
-    fraud::find(hosting, &mut findings);
-    super::returns::find(hosting, &mut findings);
-    super::updates::find(hosting, &mut findings);
-    super::test_calls::find(hosting, &mut findings);
-    routes::find(hosting, &mut findings);
-    super::reachability::find(hosting, &mut findings);
-    certificates::find_alerts(hosting, &mut findings);
+    copies::find(
+        context,
+        compute.copies(),
+        cluster,
+        only_servers,
+        &mut findings,
+    );
+    faults::find(context, compute.failover(), &mut findings);
+    fencing::find(context, compute.failover(), &mut findings);
+    fraud::find(context, hosting.fraud_facts(), &mut findings);
+    super::returns::find(context, compute.failover(), &mut findings);
+    super::updates::find(context, &mut findings);
+    super::test_calls::find(context, compute.servers(), &mut findings);
+    routes::find(context, compute.networks(), &mut findings);
+    super::reachability::find(context, compute.networks(), &mut findings);
+    certificates::find_alerts(context, compute.networks(), &mut findings);
     if only_servers.is_none() {
         readiness::find(hosting, cluster, &mut findings);
     }

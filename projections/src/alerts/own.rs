@@ -135,12 +135,15 @@ pub fn off_network_cause(
 ) -> Option<OffNetwork> {
     let may_be_connected = || {
         compute
+            .networks()
             .probe_answer_of(server.id)
-            .map_or(compute.is_kept_by_gateway(server), |entry| entry.0)
+            .map_or(compute.failover().is_kept_by_gateway(server), |entry| {
+                entry.0
+            })
     };
-    let has_no_lease = compute.down_since(server.place.host).is_some()
-        && compute.is_leased(server)
-        && compute.has_lease(server)
+    let has_no_lease = compute.inventory().down_since(server.place.host).is_some()
+        && compute.failover().is_leased(server)
+        && compute.failover().has_lease(server)
         && !may_be_connected();
     let cause = match connection {
         Some(Connection::LeaseEnded) => OffNetwork::LeaseEnded,
@@ -149,16 +152,18 @@ pub fn off_network_cause(
         Some(Connection::AddressMissing) => OffNetwork::AddressMissing,
         Some(Connection::Connected) | None => {
             let uplink = compute
+                .inventory()
                 .lost_uplink(server.place.host, &server.profile.nics)
                 .map(|_| OffNetwork::UplinkDown);
             uplink.or_else(|| {
                 compute
+                    .networks()
                     .unreachable_address(server)
                     .map(|_| OffNetwork::NotRouted)
             })?
         }
     };
-    (compute.state_of(server) == ServerPhase::Running).then_some(cause)
+    (compute.inventory().state_of(server) == ServerPhase::Running).then_some(cause)
 }
 
 /// The problems that only this host can see. An open alert that it cannot judge now stays open.
@@ -188,10 +193,10 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
                 .fault
                 .map(|fault| pool_fault_alert(hosting, &place, fault)),
         );
-        disks::find_alerts(hosting, &place, liveness, &mut findings);
+        disks::find_alerts(hosting.context(), &place, liveness, &mut findings);
     }
     for server_facts in &facts.servers {
-        let Some(server) = hosting.compute.server(server_facts.id) else {
+        let Some(server) = hosting.compute.inventory().server(server_facts.id) else {
             continue;
         };
         let is_broken =
@@ -289,12 +294,13 @@ fn lacks_facts_about(
             alert
                 .servers
                 .first()
-                .and_then(|subject| hosting.compute.server(subject.id))
+                .and_then(|subject| hosting.compute.inventory().server(subject.id))
                 .is_some_and(|server| {
                     // A task may start the server again, with the same problems.
                     let may_run = server.is_on
                         || hosting
                             .compute
+                            .inventory()
                             .open_tasks()
                             .any(|task| task.server() == Some(server.id));
                     server.place.host != this_host
@@ -314,7 +320,7 @@ fn lacks_facts_about(
                 && facts
                     .systems
                     .iter()
-                    .all(|system| system.target.subject.id != alert.subject.id)
+                    .all(|system| system.target.subject_id() != alert.subject.id)
         }
         SubjectKind::Cluster | SubjectKind::Host | SubjectKind::Schedule | SubjectKind::Feed => {
             false
@@ -384,6 +390,7 @@ fn pool_fault_alert(hosting: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> 
     );
     let servers = hosting
         .compute
+        .inventory()
         .servers()
         .filter(|server| server.is_on && server.place == *place);
     with_servers(
@@ -401,7 +408,7 @@ fn find_for_server(
 ) {
     let target = AlertTarget::server(server);
     let name = &server.profile.name;
-    let check = hosting.compute.required_check(server);
+    let check = hosting.compute.inventory().required_check(server);
     let offline_cause = off_network_cause(hosting.compute, server, facts.gauges.connection);
     if facts.condition != Some(ServerCondition::Running)
         || (check.is_some() && !facts.has_passed_check)
@@ -418,7 +425,7 @@ fn find_for_server(
         || (check.is_some() && !facts.has_passed_check)
         || offline_cause.is_some()
         || facts.condition != Some(ServerCondition::Running)
-        || hosting.compute.state_of(server) != ServerPhase::Running;
+        || hosting.compute.inventory().state_of(server) != ServerPhase::Running;
     if let Some(alert) = outage {
         findings.add(
             alert,
@@ -643,10 +650,12 @@ fn find_limit_problems(
         ),
     ];
     let remedy = match size {
-        Some(_) if hosting.views.compute.store_of(server) == Some(StoreKind::Btrfs) => format!(
-            "delete files in it, or run `palisade server set {name} --disk SIZE`. A database that rewrites its pages \
+        Some(_) if hosting.views.compute.inventory().store_of(server) == Some(StoreKind::Btrfs) => {
+            format!(
+                "delete files in it, or run `palisade server set {name} --disk SIZE`. A database that rewrites its pages \
              can count twice its size, until its files are rebuilt, as by `OPTIMIZE TABLE` or `VACUUM`"
-        ),
+            )
+        }
         Some(_) => format!("delete files in it, or run `palisade server set {name} --disk SIZE`"),
         None => format!(
             "delete files in it, or make room in its pool {}",

@@ -3,9 +3,9 @@
 
 use log_format::event::Trunks;
 
-use super::{AlertKind, AlertTarget, Findings};
+use super::{AlertContext, AlertKind, AlertTarget, Findings};
 use crate::decide::Server;
-use crate::read::Hosting;
+use crate::networks::Networks;
 
 /// The text about the forwards that a server lacks, and the command that restores them.
 pub fn forwards_lost_text(server: &Server) -> Option<(String, String)> {
@@ -36,13 +36,13 @@ pub fn names_lost_text(server: &Server, names: &[String]) -> Option<(String, Str
 }
 
 /// A copy whose trunks are off runs beside its original, so it needs neither forwards nor names.
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+pub(super) fn find(context: AlertContext<'_>, networks: Networks<'_>, findings: &mut Findings) {
     let is_lacking = |server: &&Server| {
         !server.lost.is_empty() && server.is_on && server.profile.trunks() == Trunks::On
     };
-    for server in hosting.compute.servers().filter(is_lacking) {
+    for server in context.inventory.servers().filter(is_lacking) {
         let mut names = server.lost.names.clone();
-        names.retain(|name| hosting.compute.certificate(name).is_none());
+        names.retain(|name| networks.certificate(name).is_none());
         let candidates = [
             (AlertKind::ForwardsLost, forwards_lost_text(server)),
             (

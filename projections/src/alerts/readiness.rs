@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::Alert;
 
-use super::{AlertKind, AlertTarget, Findings, is_host_working};
+use super::{AlertKind, AlertTarget, Findings};
 use crate::cluster_view::ClusterView;
 use crate::decide::Server;
 use crate::read::{Hosting, counted};
@@ -50,9 +50,9 @@ const fn alert_kind_of(gap: GapKind) -> Option<AlertKind> {
 pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
     let compute = hosting.compute;
     let target = AlertTarget::cluster();
-    let has_servers = compute.servers().next().is_some();
+    let has_servers = compute.inventory().servers().next().is_some();
     // Most gaps of a cluster without defaults end when its last host is upgraded.
-    let has_defaults = compute.defaults().is_some();
+    let has_defaults = compute.copies().defaults().is_some();
     let mut gaps = Readiness::of(hosting, cluster, |_| true).gaps;
     gaps.retain_mut(|gap| {
         let is_young =
@@ -66,12 +66,16 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
             || (gap.kind == GapKind::NoMailServer && has_servers)
     });
     let is_host_out = compute
+        .inventory()
         .engine_hosts()
         .chain(cluster.voters.iter().copied())
         .any(|host| {
             !hosting.is_active(host)
-                || (compute.servers().any(|server| server.place.host == host)
-                    && !is_host_working(hosting, host))
+                || (compute
+                    .inventory()
+                    .servers()
+                    .any(|server| server.place.host == host)
+                    && !hosting.context().is_host_working(host))
         });
     for kind in [
         AlertKind::WouldNotSurvive,
@@ -103,24 +107,30 @@ const fn awaits_copy(gap: GapKind) -> bool {
 /// Whether an alert about the server itself, its job or its pool already reports this gap.
 fn has_own_alert(hosting: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
     if gap == GapKind::PoolNotShared
-        || (gap == GapKind::StandbyUnreached && hosting.compute.is_shared(&server.place))
+        || (gap == GapKind::StandbyUnreached
+            && hosting.compute.inventory().is_shared(&server.place))
     {
-        let has_fault = |host| hosting.compute.faults_of(host).next().is_some();
+        let has_fault = |host| hosting.compute.inventory().faults_of(host).next().is_some();
         return hosting
             .compute
+            .inventory()
             .sharing_hosts(server)
             .any(|recovery| has_fault(recovery.host));
     }
     let is_failing = || {
         hosting
             .compute
+            .copies()
             .plans()
             .any(|plan| plan.failing.contains(&server.id))
     };
     (awaits_copy(gap) || gap == GapKind::OldReplica)
-        && (hosting.compute.protection_gap(server).is_some()
+        && (hosting.compute.copies().protection_gap(server).is_some()
             || hosting.has_late_recovery_point(server)
-            || hosting.has_late_backup(server)
+            || hosting
+                .compute
+                .copies()
+                .has_late_backup(server, hosting.now)
             || is_failing())
 }
 

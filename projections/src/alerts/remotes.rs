@@ -9,7 +9,6 @@ use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::format_seconds;
 
-use super::is_host_working;
 use crate::read::Hosting;
 
 /// Twice the longest interval of a job, plus two hours for the transfer.
@@ -19,7 +18,7 @@ const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);
 const MAX_DELAY_OF_STATE: Duration = Duration::from_secs(3_600);
 
 pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    for state in hosting.compute.sites() {
+    for state in hosting.compute.sites().all() {
         let name = &state.site.name;
         let target = AlertTarget::named(SubjectKind::Cluster, &format!("site/{name}"), name);
         findings
@@ -32,17 +31,18 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         if let Some((alert, policy)) =
             late_source_alert(hosting, state, &target).zip(state.site.policy())
         {
-            findings.add(alert, !is_host_working(hosting, policy.host));
+            findings.add(alert, !hosting.context().is_host_working(policy.host));
         }
     }
-    for (name, state) in hosting.compute.repositories() {
+    for (name, state) in hosting.compute.copies().repositories() {
         let Some(alert) = repository_alert(hosting, name, state) else {
             continue;
         };
         let is_explained = hosting
             .compute
+            .copies()
             .dataset(name)
-            .is_some_and(|dataset| !is_host_working(hosting, dataset.place.host));
+            .is_some_and(|dataset| !hosting.context().is_host_working(dataset.place.host));
         findings.add(alert, is_explained);
     }
 }
@@ -82,7 +82,7 @@ fn repository_alert(hosting: Hosting<'_>, name: &str, state: &RepositoryState) -
         ));
     }
     let is_late = state.state_overdue(hosting.now)? > MAX_DELAY_OF_STATE
-        && !hosting.compute.is_repository_busy(name);
+        && !hosting.compute.copies().is_repository_busy(name);
     let text = format!("dataset {name}: the cluster's state is not backed up");
     let remedy = "`palisade doctor` on the dataset's host shows the error of the task state_backup";
     is_late.then(|| target.alert(AlertKind::RepositoryFailing, &text, remedy))
@@ -99,7 +99,7 @@ fn find_quota_alerts(
         return;
     };
     let usage = LimitUsage {
-        used: hosting.compute.bytes_of_source(name),
+        used: hosting.compute.copies().bytes_of_source(name),
         limit,
     };
     let kinds = (AlertKind::SiteNearlyFull, AlertKind::SiteFull);
@@ -145,11 +145,13 @@ fn site_took_over_alert(hosting: Hosting<'_>, site: &str, target: &AlertTarget) 
     let takeover = |server: &Server| {
         hosting
             .compute
+            .sites()
             .taken_over_by(server.id)
             .filter(|takeover| takeover.site == site)
     };
     let since = hosting
         .compute
+        .inventory()
         .servers()
         .filter_map(takeover)
         .map(|takeover| takeover.since)
@@ -158,6 +160,7 @@ fn site_took_over_alert(hosting: Hosting<'_>, site: &str, target: &AlertTarget) 
     let remedy = format!("`palisade site failback {site} --all` fetches them back");
     let servers = hosting
         .compute
+        .inventory()
         .servers()
         .filter(|server| takeover(server).is_some());
     Some(Alert {
@@ -184,6 +187,7 @@ fn late_source_alert(
     let is_expected = state.site.pin.is_some()
         && hosting
             .compute
+            .failover()
             .servers_taken_over_from(name)
             .next()
             .is_none();

@@ -3,34 +3,43 @@
 use log_format::event::{Alert, Pool, PoolRef};
 use log_format::ids::HostId;
 
-use super::{AlertKind, AlertTarget, Findings, with_servers};
-use crate::read::Hosting;
+use super::{AlertContext, AlertKind, AlertTarget, Findings, with_servers};
+use crate::failover::Failover;
 
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    for row in hosting.views.hosts.rows() {
-        let awaited = hosting.compute.awaited_pools(row.host).iter();
-        findings
-            .found
-            .extend(awaited.filter_map(|pool| awaited_pool_alert(hosting, row.host, pool)));
+pub(super) fn find(context: AlertContext<'_>, failover: Failover<'_>, findings: &mut Findings) {
+    for row in context.hosts.rows() {
+        let awaited = failover.awaited_pools(row.host).iter();
+        findings.found.extend(
+            awaited.filter_map(|pool| awaited_pool_alert(context, failover, row.host, pool)),
+        );
     }
 }
 
 fn awaited_pool_alert(
-    hosting: Hosting<'_>,
+    context: AlertContext<'_>,
+    failover: Failover<'_>,
     host: HostId,
     Pool { name, location, .. }: &Pool,
 ) -> Option<Alert> {
-    let compute = hosting.compute;
     let place = PoolRef {
         host,
         pool: name.clone(),
     };
-    let servers = || compute.servers().filter(|server| server.place == place);
-    (servers().next().is_some() || compute.points_in_pools().any(|point| point.place == place))
-        .then_some(())?;
+    let servers = || {
+        context
+            .inventory
+            .servers()
+            .filter(|server| server.place == place)
+    };
+    (servers().next().is_some()
+        || failover
+            .copies()
+            .points_in_pools()
+            .any(|point| point.place == place))
+    .then_some(())?;
     let text = format!(
         "{} was reinstalled, and lacks its pool {name}",
-        hosting.host_name(host)
+        context.host_name(host)
     );
     let remedy = format!(
         "run `palisade setup` there, or `palisade storage adopt --path {location}`; if the disks are lost, \

@@ -7,11 +7,11 @@ use std::time::Duration;
 use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
 
-use super::{AlertKind, AlertTarget, Findings, is_host_working};
+use super::{AlertContext, AlertKind, AlertTarget, Findings};
 use crate::decide::{
     AddressFailover, MoveWarning, Server, ServerPhase, TunnelState, Unreachable, obstacle_text,
 };
-use crate::read::Hosting;
+use crate::networks::Networks;
 
 /// How long after a server's start a hook may run without an alert.
 const TIME_FOR_HOOK: Duration = Duration::from_secs(90);
@@ -31,8 +31,8 @@ pub fn unreachable_text(server: &Server, address: IpAddr, cause: Unreachable) ->
 }
 
 /// Describes the consequences of starting a server on another host.
-pub fn move_warning_text(
-    hosting: Hosting<'_>,
+pub(crate) fn move_warning_text(
+    networks: Networks<'_>,
     server: &Server,
     warning: MoveWarning,
     network: &ServerNetwork,
@@ -44,10 +44,10 @@ pub fn move_warning_text(
         MoveWarning::PartsServers => format!(
             "on another host, {server} is cut off from the servers of {name} that stay; {join} joins the hosts"
         ),
-        MoveWarning::AddressStays if hosting.compute.routing_of(network).is_routed => format!(
+        MoveWarning::AddressStays if networks.routing_of(network).is_routed => format!(
             "no hook and no BGP session moves the route of {name}, so {server} still needs the host to which the provider sends it"
         ),
-        MoveWarning::AddressStays if hosting.compute.awaits_bridge(network) => format!(
+        MoveWarning::AddressStays if networks.awaits_bridge(network) => format!(
             "the address of {server} in {name} does not follow it to another host; if the hosts share a switch, say so with {join}"
         ),
         MoveWarning::AddressStays => format!(
@@ -62,15 +62,14 @@ pub fn move_warning_text(
     }
 }
 
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    let compute = hosting.compute;
-    for server in compute.servers().filter(|server| server.is_on) {
-        let unreachable_address = compute.unreachable_address(server);
+pub(super) fn find(context: AlertContext<'_>, networks: Networks<'_>, findings: &mut Findings) {
+    for server in context.inventory.servers().filter(|server| server.is_on) {
+        let unreachable_address = networks.unreachable_address(server);
         let is_hook_running = matches!(unreachable_address, Some((_, Unreachable::HookPending)))
-            && hosting.now.since(server.condition.1) < TIME_FOR_HOOK;
+            && context.now.since(server.condition.1) < TIME_FOR_HOOK;
         if is_hook_running
-            || compute.state_of(server) != ServerPhase::Running
-            || !is_host_working(hosting, server.place.host)
+            || context.inventory.state_of(server) != ServerPhase::Running
+            || !context.is_host_working(server.place.host)
         {
             findings
                 .undecided
@@ -82,33 +81,40 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             );
         }
     }
-    for host in compute
+    for host in context
+        .inventory
         .engine_hosts()
-        .filter(|host| compute.faults_of(*host).next().is_some())
+        .filter(|host| context.inventory.faults_of(*host).next().is_some())
     {
-        let target = AlertTarget::host(host, &hosting.host_name(host));
+        let target = AlertTarget::host(host, &context.host_name(host));
         findings.found.extend(
             [
-                tunnel_down_alert(hosting, &target, host),
-                route_missing_alert(hosting, &target, host),
+                tunnel_down_alert(context, networks, &target, host),
+                route_missing_alert(networks, &target, host),
             ]
             .into_iter()
             .flatten(),
         );
     }
-    for network in compute.networks().filter(|server_network| {
-        !compute.awaits_bridge(server_network) && compute.is_host_local(server_network)
+    for network in networks.all().filter(|server_network| {
+        !networks.awaits_bridge(server_network) && networks.is_host_local(server_network)
     }) {
-        findings.found.extend(network_split_alert(hosting, network));
+        findings
+            .found
+            .extend(network_split_alert(networks, network));
     }
-    find_unencrypted_tunnels(hosting, findings);
+    find_unencrypted_tunnels(context, networks, findings);
 }
 
 /// Why the tunnel between two hosts is not encrypted although it should be. Returns the host to
 /// check, the cause, and the remedy.
-pub fn exposure_text(hosting: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
+pub(crate) fn exposure_text(
+    context: AlertContext<'_>,
+    networks: Networks<'_>,
+    pair: [HostId; 2],
+) -> (HostId, String, &'static str) {
     let [first, _] = pair;
-    let Some((host, obstacle)) = hosting.compute.first_obstacle(pair) else {
+    let Some((host, obstacle)) = networks.first_obstacle(pair) else {
         let remedy = "open the UDP ports 4787 and 4788 between the hosts, also in the provider's firewall, \
             and let each host's firewall take port 4789 from the devices palisade-wg0 and palisade-wg1";
         return (
@@ -118,26 +124,30 @@ pub fn exposure_text(hosting: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String
         );
     };
     let (cause, remedy) = obstacle_text(obstacle);
-    (host, format!("{} {cause}", hosting.host_name(host)), remedy)
+    (host, format!("{} {cause}", context.host_name(host)), remedy)
 }
 
 /// Adds one alert about unencrypted tunnels for each host that has to be checked.
-fn find_unencrypted_tunnels(hosting: Hosting<'_>, findings: &mut Findings) {
-    let about = |host: HostId| AlertTarget::host(host, &hosting.host_name(host));
+fn find_unencrypted_tunnels(
+    context: AlertContext<'_>,
+    networks: Networks<'_>,
+    findings: &mut Findings,
+) {
+    let about = |host: HostId| AlertTarget::host(host, &context.host_name(host));
     let mut exposed = BTreeMap::new();
-    for (pair, state) in hosting.compute.tunnels() {
+    for (pair, state) in networks.tunnels() {
         match state {
             TunnelState::Exposed => {
-                let (host, cause, remedy) = exposure_text(hosting, pair);
+                let (host, cause, remedy) = exposure_text(context, networks, pair);
                 let (peers, ..) = exposed.entry(host).or_insert((Vec::new(), cause, remedy));
                 peers.extend(
                     pair.into_iter()
                         .filter(|peer| *peer != host)
-                        .map(|peer| hosting.host_name(peer)),
+                        .map(|peer| context.host_name(peer)),
                 );
             }
             TunnelState::Down | TunnelState::Unknown => {
-                let (host, ..) = exposure_text(hosting, pair);
+                let (host, ..) = exposure_text(context, networks, pair);
                 findings
                     .undecided
                     .insert(about(host).id(AlertKind::TunnelExposed));
@@ -185,26 +195,24 @@ fn address_unreachable_alert(server: &Server, address: IpAddr, cause: Unreachabl
 
 /// Both ends see a tunnel fail, so only one gets the alert: the host that misses more peers, or
 /// else the one with the higher id.
-fn tunnel_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
-    let rank = |host_id: HostId| {
-        (
-            hosting.compute.unreachable_tunnel_peers(host_id).count(),
-            host_id,
-        )
-    };
+fn tunnel_down_alert(
+    context: AlertContext<'_>,
+    networks: Networks<'_>,
+    target: &AlertTarget,
+    host: HostId,
+) -> Option<Alert> {
+    let rank = |host_id: HostId| (networks.unreachable_tunnel_peers(host_id).count(), host_id);
     let is_reported_by_peer = |peer: HostId| {
         rank(host) < rank(peer)
-            && hosting
-                .compute
+            && networks
                 .unreachable_tunnel_peers(peer)
                 .any(|host_id| host_id == host)
     };
     let peers = Vec::from_iter(
-        hosting
-            .compute
+        networks
             .unreachable_tunnel_peers(host)
             .filter(|peer| !is_reported_by_peer(*peer))
-            .map(|peer| hosting.host_name(peer)),
+            .map(|peer| context.host_name(peer)),
     );
     (!peers.is_empty()).then(|| {
         let text = format!(
@@ -220,13 +228,16 @@ fn tunnel_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -
     })
 }
 
-fn route_missing_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
-    let compute = hosting.compute;
-    let network = compute.networks().find(|server_network| {
-        compute.lacks_route(host, server_network)
-            && compute.address_failover_of(server_network) != AddressFailover::No
+fn route_missing_alert(
+    networks: Networks<'_>,
+    target: &AlertTarget,
+    host: HostId,
+) -> Option<Alert> {
+    let network = networks.all().find(|server_network| {
+        networks.lacks_route(host, server_network)
+            && networks.address_failover_of(server_network) != AddressFailover::No
     })?;
-    let obstacle = compute.why_cannot_route(network);
+    let obstacle = networks.why_cannot_route(network);
     let (cause, remedy) = obstacle.split_once("; ")?;
     Some(target.alert(
         AlertKind::RouteMissing,
@@ -237,13 +248,8 @@ fn route_missing_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId)
 
 /// The alert about a network that is not joined between hosts. Only servers of one customer count,
 /// since those of different customers may not need to reach each other.
-fn network_split_alert(hosting: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
-    let mut running = Vec::from_iter(
-        hosting
-            .compute
-            .servers_on(network)
-            .filter(|server| server.is_on),
-    );
+fn network_split_alert(networks: Networks<'_>, network: &ServerNetwork) -> Option<Alert> {
+    let mut running = Vec::from_iter(networks.servers_on(network).filter(|server| server.is_on));
     running.sort_by_key(|server| (&server.profile.customer, server.place.host));
     let is_split = |[first, second]: &&[&Server; 2]| {
         first.profile.customer == second.profile.customer && first.place.host != second.place.host

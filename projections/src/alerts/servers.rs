@@ -4,17 +4,10 @@ use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
 use crate::decide::{Server, ServerPhase};
 use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
-use super::{has_open_alert, is_host_working};
 use crate::read::{Hosting, filtered_text, hosts_for_servers};
 
-const POOL_FAULTS: [AlertKind; 3] = [
-    AlertKind::CephDown,
-    AlertKind::PoolGone,
-    AlertKind::PoolReadOnly,
-];
-
 pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    for server in hosting.compute.servers() {
+    for server in hosting.compute.inventory().servers() {
         let target = AlertTarget::server(server);
         find_failure_alert(hosting, server, &target, findings);
         findings.found.extend(
@@ -40,6 +33,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     for host in hosts_for_servers(hosting.views) {
         for pool_space in hosting
             .compute
+            .inventory()
             .capacity_of(host)
             .iter()
             .flat_map(|capacity| &capacity.pools)
@@ -48,23 +42,14 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
                 host,
                 pool: pool_space.pool.clone(),
             };
-            if hosting.compute.is_nearly_full(&place) {
+            if hosting.compute.inventory().is_nearly_full(&place) {
                 findings.add(
                     pool_nearly_full_alert(hosting, &place),
-                    has_pool_fault(hosting, &place),
+                    hosting.context().has_pool_fault(&place),
                 );
             }
         }
     }
-}
-
-/// Whether a pool's host has recorded that it is gone or read-only.
-pub(super) fn has_pool_fault(hosting: Hosting<'_>, place: &PoolRef) -> bool {
-    has_open_alert(
-        hosting.views,
-        &AlertTarget::pool(place.host, &place.pool),
-        &POOL_FAULTS,
-    )
 }
 
 fn find_failure_alert(
@@ -73,7 +58,7 @@ fn find_failure_alert(
     target: &AlertTarget,
     findings: &mut Findings,
 ) {
-    let state = hosting.compute.state_of(server);
+    let state = hosting.compute.inventory().state_of(server);
     let (Condition::Failed(problem), ServerPhase::Failed) = (&server.condition.0, state) else {
         // A new attempt to start the server does not end the alert yet.
         if state == ServerPhase::Starting {
@@ -83,8 +68,7 @@ fn find_failure_alert(
         }
         return;
     };
-    if has_open_alert(
-        hosting.views,
+    if hosting.context().has_open_alert(
         target,
         &[AlertKind::ServerPaused, AlertKind::ServerKeepsEnding],
     ) {
@@ -97,8 +81,8 @@ fn find_failure_alert(
         &format!("{name} has failed"),
         &remedy,
     );
-    let is_explained =
-        !is_host_working(hosting, server.place.host) || has_pool_fault(hosting, &server.place);
+    let is_explained = !hosting.context().is_host_working(server.place.host)
+        || hosting.context().has_pool_fault(&server.place);
     findings.add(
         Alert {
             since: server.condition.1,
@@ -110,10 +94,10 @@ fn find_failure_alert(
 
 /// The alert about a server whose host was removed, as happens when a new cluster is forced.
 fn stranded_alert(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
-    (server.is_on && hosting.compute.is_removed(server.place.host)).then(|| {
+    (server.is_on && hosting.compute.inventory().is_removed(server.place.host)).then(|| {
         let name = target.name();
         let host = hosting.host_name(server.place.host);
-        let remedy = match hosting.compute.best_recovery(server) {
+        let remedy = match hosting.compute.failover().best_recovery(server) {
             Some(_) => format!("keep {host} switched off, and run `palisade server takeover --all-of {host} --force --i-know-the-source-is-off`"),
             None => format!("it has no recovery point; run `palisade server remove {name}` and `palisade backup restore {name}`, or take it over at a site"),
         };
@@ -138,7 +122,7 @@ fn filtered_packets_alert(
     server: &Server,
     target: &AlertTarget,
 ) -> Option<Alert> {
-    let mut packets = hosting.compute.filtered_packets(server);
+    let mut packets = hosting.compute.networks().filtered_packets(server);
     let first = packets.next()?;
     let is_dropped =
         server.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
@@ -165,10 +149,11 @@ fn pool_nearly_full_alert(hosting: Hosting<'_>, place: &PoolRef) -> Alert {
     let host = hosting.host_name(place.host);
     let pool = &place.pool;
     let text = format!("{host}: the pool {pool} is nearly full");
-    let remedy = if hosting.compute.is_shared(place) {
+    let remedy = if hosting.compute.inventory().is_shared(place) {
         "Ceph has little room; see `ceph df`, and add disks or delete snapshots".to_owned()
     } else if hosting
         .compute
+        .inventory()
         .pool(place)
         .is_some_and(|pool| pool.kind == StoreKind::Qcow2)
     {
@@ -184,6 +169,7 @@ fn pool_nearly_full_alert(hosting: Hosting<'_>, place: &PoolRef) -> Alert {
         alert,
         hosting
             .compute
+            .inventory()
             .servers()
             .filter(|server| server.place == *place),
     )

@@ -2,19 +2,16 @@
 
 use log_format::event::TestCallOccasion;
 
-use super::{AlertKind, AlertTarget, Findings};
-use crate::read::Hosting;
+use super::{AlertContext, AlertKind, AlertTarget, Findings};
+use crate::servers::Servers;
 
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    let compute = hosting.compute;
-    for server in compute.servers().filter(|server| server.is_on) {
-        let Some(failed) = compute.test_calls(server.id).failure() else {
+pub(super) fn find(context: AlertContext<'_>, servers: Servers<'_>, findings: &mut Findings) {
+    for server in context.inventory.servers().filter(|server| server.is_on) {
+        let Some(failed) = servers.test_calls(server.id).failure() else {
             continue;
         };
         let target = AlertTarget::server(server);
-        if hosting
-            .views
-            .mail
+        if context
             .alerts
             .is_dismissed_since(&target.id(AlertKind::TestCallFailed), failed.at)
         {
@@ -37,6 +34,6 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             )
         };
         let alert = target.alert(AlertKind::TestCallFailed, &text, &remedy);
-        findings.add(alert, compute.is_test_call_superseded(server, hosting.now));
+        findings.add(alert, servers.is_test_call_superseded(server, context.now));
     }
 }

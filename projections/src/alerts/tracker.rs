@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use engine_protocol::LimitUsage;
 use log_format::event::Alert;
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use super::{AlertKind, count_fitting_in_event};
+use super::{AlertKind, Findings, count_fitting_in_event};
 use crate::decide::Alerts;
 
 /// How long a problem must persist after the end of the alert that named its cause. Servers need
@@ -21,55 +20,8 @@ pub(super) const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
 /// How long the problem of a flapping alert must be gone before it ends. This bounds its mails.
 pub(super) const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
 
-/// The usage of a limit, in percent, at which the warning begins, and below which it ends.
-const NEAR_LIMIT_PERCENT: (u8, u8) = (90, 85);
 /// The usage, in percent, from which a limit counts as reached.
 pub(super) const AT_LIMIT_PERCENT: u8 = 98;
-
-/// The problems that a host has found in one poll.
-#[derive(Debug, Clone, Default)]
-pub struct Findings {
-    pub found: Vec<Alert>,
-    /// The ids of the problems that follow from another alert. They get no messages of their own.
-    pub explained: BTreeSet<String>,
-    /// The ids of the problems that the host cannot judge now. Their alerts neither begin nor end.
-    pub undecided: BTreeSet<String>,
-    /// The ids of the alerts that another host has raised, and that this one has to end.
-    pub adopted: BTreeSet<String>,
-}
-
-impl Findings {
-    /// Adds a problem, which may follow from another alert.
-    pub fn add(&mut self, alert: Alert, is_explained: bool) {
-        if is_explained {
-            self.explained.insert(alert.id.clone());
-        }
-        self.found.push(alert);
-    }
-
-    /// Adds `warning` if the usage is near a limit, or `alert` if it is at the limit. An open
-    /// warning stays open while the alert lasts.
-    pub(super) fn add_limit(
-        &mut self,
-        log: &Alerts,
-        usage: LimitUsage,
-        is_at_limit: bool,
-        warning: Alert,
-        alert: Alert,
-    ) {
-        let near_percent = if log.get(&warning.id).is_some() {
-            NEAR_LIMIT_PERCENT.1
-        } else {
-            NEAR_LIMIT_PERCENT.0
-        };
-        if is_at_limit {
-            self.undecided.insert(warning.id);
-            self.found.push(alert);
-        } else if usage.is_at_least_percent(near_percent) {
-            self.found.push(warning);
-        }
-    }
-}
 
 /// The alerts that have to begin and to end. Each list fits into one event.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -4,27 +4,26 @@ use std::collections::BTreeSet;
 
 use log_format::event::BatchItemState;
 
-use super::{AlertKind, AlertTarget, Findings};
-use crate::read::Hosting;
+use super::{AlertContext, AlertKind, AlertTarget, Findings};
 use crate::times::DAY;
 
 /// An alert stays open for a day, or until a later update of the server reaches its command.
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
-    let compute = hosting.compute;
+pub(super) fn find(context: AlertContext<'_>, findings: &mut Findings) {
     let mut seen_servers = BTreeSet::new();
-    let recent = compute.batches().rev().filter(|batch| {
-        batch.update.is_some() && batch.ended_at.is_none_or(|at| hosting.now.since(at) < DAY)
+    let recent = context.inventory.batches().rev().filter(|batch| {
+        batch.update.is_some() && batch.ended_at.is_none_or(|at| context.now.since(at) < DAY)
     });
     for (batch, item) in
         recent.flat_map(|batch| batch.items.values().map(move |item| (batch, item)))
     {
-        let has_run = compute
+        let has_run = context
+            .inventory
             .update_task_in(batch, item.server)
             .is_some_and(|task| task.may_have_updated());
         if !has_run {
             continue;
         }
-        let Some(server) = compute.server(item.server) else {
+        let Some(server) = context.inventory.server(item.server) else {
             continue;
         };
         let is_newest =
@@ -33,9 +32,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             continue;
         };
         let target = AlertTarget::server(server);
-        if hosting
-            .views
-            .mail
+        if context
             .alerts
             .is_dismissed_since(&target.id(AlertKind::UpdateFailed), batch.started_at)
         {

@@ -4,33 +4,17 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
-use log_format::event::{
-    AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded,
-    AuthorityRetired, ChapterEvent, ChapterSealed, CustomerRemoved, EndpointNamed, EndpointUnnamed,
-    Event, FeedEvent, GeoDatabaseChosen, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet,
-    HostRemoved, HostRenumbered, HostRole, HostSwitched, HostVersionsReported, JoinTokenRevoked,
-    KnownSourceRemoved, LevelRaised, LicenseEvent, LogRanAhead, MailEvent, ProtectionTested,
-    SealWitnessed, SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SignInsFailed,
-    SignedIn, SpoolDropped, StateSaved, Text, UrlSealed,
-};
-use log_format::ids::{
-    BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt,
-};
+use log_format::event::{AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired, ChapterEvent, ChapterSealed, CustomerRemoved, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRenumbered, HostRole, HostSwitched, HostVersionsReported, JoinTokenRevoked, KnownSourceRemoved, LevelRaised, LicenseEvent, LogRanAhead, MailEvent, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StateSaved, Text, UrlSealed};
+use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
-use sha2::{Digest, Sha256};
 
+use crate::alert_kinds::AlertKind;
 use super::access::sessions;
 use super::cluster::{addresses, authorities, chapters, hosts, join_tokens};
-use super::protection::{
-    denylist, endpoints, feeds, known_sources, lists, release, sealed_urls, settings,
-};
+use super::protection::command::{BlockItem, ListItem, block_id};
+use super::protection::{denylist, endpoints, feeds, known_sources, lists, release, sealed_urls, settings};
 use super::{Caller, ComputeCommand, Model, Refused, Rejection, Times};
-use crate::alert_kinds::AlertKind;
 
-/// The id of commands that the cluster issues by itself. They are repeated while they are due and
-/// decided against the current state, so their ids are not remembered: under an attack they would
-/// displace those of clients. All other ids are random or a hash.
-pub const HOUSEKEEPING: CommandId = CommandId::new([0; 16]);
 
 /// A command with its identity and origin.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,48 +29,6 @@ pub struct Command {
     pub observed_at: Timestamp,
     pub by: Caller,
     pub body: CommandBody,
-}
-
-/// The maximum number of blocks of one [`CommandBody::BlockAddresses`]. The entry stays below 64
-/// KiB even with the longest notes, so it hardly delays others, and a larger batch gains nothing.
-pub const MAX_BATCH: usize = 64;
-
-/// One block of a batch.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BlockItem {
-    pub source: IpAddr,
-    /// The block's duration; `None` means the duration of a first dynamic block.
-    pub seconds: Option<u64>,
-    /// An administrator's note; may be empty.
-    pub note: Text,
-}
-
-/// The maximum number of networks of one [`CommandBody::ListNetworks`]. With short notes the entry
-/// stays below 64 KiB, and even long ones are far from the limit of an entry.
-pub const MAX_LISTED: usize = 256;
-
-/// The maximum number of addresses of one [`CommandBody::UnblockAddresses`]. It is the API's page
-/// size.
-pub const MAX_UNBLOCKED: usize = 200;
-
-/// A network for the allowlist or the denylist.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ListItem {
-    /// The network; a single address is a full-length prefix.
-    pub network: IpNet,
-    pub expiry: Expiry,
-    /// An administrator's note; may be empty.
-    pub note: Text,
-}
-
-/// When a list entry ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Expiry {
-    /// The entry stays until an administrator removes it.
-    Never,
-    /// After this many seconds.
-    After(u64),
-    At(Timestamp),
 }
 
 /// One of the changes that a request asks for together.
@@ -132,20 +74,20 @@ pub enum CommandBody {
     },
     /// Block several addresses for a time: all of them, or none if one is refused.
     BlockAddresses {
-        /// 1 to [`MAX_BATCH`] blocks, no address twice.
+        /// 1 to [`MAX_BATCH`](super::MAX_BATCH) blocks, no address twice.
         items: Vec<BlockItem>,
     },
     /// Add networks to a list: all of them, or none if one is refused. They replace existing
     /// entries of the same networks, even by a shorter time.
     ListNetworks {
         list: AddressList,
-        /// 1 to [`MAX_LISTED`] entries, no network twice.
+        /// 1 to [`MAX_LISTED`](super::MAX_LISTED) entries, no network twice.
         items: Vec<ListItem>,
     },
     /// Remove networks from a list: all of them, or none if one is not on it.
     DelistNetworks {
         list: AddressList,
-        /// 1 to [`MAX_LISTED`] networks, none twice.
+        /// 1 to [`MAX_LISTED`](super::MAX_LISTED) networks, none twice.
         networks: Vec<IpNet>,
     },
     /// End all blocks of an address, remove it from the denylist, and forget its failed
@@ -158,7 +100,7 @@ pub enum CommandBody {
     /// End all blocks of several addresses and networks, and their denials. Those that are not
     /// blocked any more are left out.
     UnblockAddresses {
-        /// 1 to [`MAX_UNBLOCKED`]; a single address is a full-length prefix.
+        /// 1 to [`MAX_UNBLOCKED`](super::MAX_UNBLOCKED); a single address is a full-length prefix.
         networks: Vec<IpNet>,
     },
     /// Change settings, unless they were changed since `expected_version`.
@@ -263,7 +205,7 @@ pub enum CommandBody {
     /// Report observations that the host's spool dropped, once all earlier ones have an outcome.
     /// Only for the host itself.
     DropSpool(SpoolDropped),
-    /// Cut a chapter after this entry. Only the leader does so, when [`super::chapters::due`] asks
+    /// Cut a chapter after this entry. Only the leader does so, when [`Model::due_cut`] asks
     /// for it.
     CutChapter {
         /// The chapter's last entry.
@@ -538,22 +480,6 @@ impl CommandBody {
     }
 }
 
-/// The id of a block. The first block of a command has the command's id; the ids of further ones
-/// are derived from it and from their position.
-pub fn block_id(command: CommandId, position: u16) -> BlockId {
-    let mut id = command.get();
-    if position > 0 {
-        let hash = Sha256::new()
-            .chain_update(id)
-            .chain_update(position.to_be_bytes())
-            .finalize();
-        for (byte, hashed) in id.iter_mut().zip(hash) {
-            *byte = hashed;
-        }
-    }
-    BlockId::new(id)
-}
-
 impl Command {
     /// The id of this command's first block.
     pub(crate) fn block_id(&self) -> BlockId {
@@ -563,6 +489,7 @@ impl Command {
     /// The events that follow from the command, or why it is refused.
     pub(super) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
+        let protection = &model.protection();
         let observer = denylist::Observer {
             host: self.origin.host,
             at: self.observed_at,
@@ -570,13 +497,13 @@ impl Command {
         let by = self.by.actor.clone();
         let at = now.log;
         match self.body.clone() {
-            CommandBody::Observe(event) => Ok(denylist::observe(model, event, id, observer, at)),
+            CommandBody::Observe(event) => Ok(denylist::observe(protection, event, id, observer, at)),
             CommandBody::BlockAddress {
                 source,
                 seconds,
                 note,
             } => denylist::block(
-                model,
+                protection,
                 BlockItem {
                     source,
                     seconds,
@@ -588,20 +515,20 @@ impl Command {
                 at,
             ),
             CommandBody::BlockAddresses { items } => {
-                denylist::block_all(model, items, self.id, &by, at)
+                denylist::block_all(protection, items, self.id, &by, at)
             }
             CommandBody::ListNetworks { list, items } => {
-                lists::add_to_list(model, list, items, &by, at)
+                lists::add_to_list(protection, list, items, &by, at)
             }
             CommandBody::DelistNetworks { list, networks } => {
-                lists::delist(model, list, networks, &by, at)
+                lists::delist(protection, list, networks, &by, at)
             }
             CommandBody::UnblockAddress {
                 source,
                 allow_seconds,
-            } => release::unblock(model, source, allow_seconds, by, at),
+            } => release::unblock(protection, source, allow_seconds, by, at),
             CommandBody::UnblockAddresses { networks } => {
-                release::unblock_all(model, networks, by, at)
+                release::unblock_all(protection, networks, by, at)
             }
             CommandBody::ChangeSettings {
                 expected_version,
@@ -625,23 +552,23 @@ impl Command {
                 known_sources::remove(&model.known_sources, KnownSourceRemoved { source, by }, at)
             }
             CommandBody::SealUrl(sealed) => {
-                Ok(sealed_urls::seal(model, UrlSealed { by, ..sealed }))
+                Ok(sealed_urls::seal(protection, UrlSealed { by, ..sealed }))
             }
             CommandBody::EnrolHost {
                 host,
                 name,
                 addresses,
                 peer,
-            } => hosts::enrol(model, host, name, addresses, peer, at),
+            } => super::membership::enrol(model, host, name, addresses, peer, at),
             CommandBody::JoinHost {
                 token,
                 name,
                 addresses,
                 peer,
                 is_witness,
-            } => hosts::join(
+            } => super::membership::join(
                 model,
-                hosts::JoinRequest {
+                super::membership::JoinRequest {
                     token,
                     name,
                     addresses,
@@ -650,73 +577,74 @@ impl Command {
                 },
                 now,
             ),
-            CommandBody::MarkHostActive { host } => hosts::mark_active(model, host),
+            CommandBody::MarkHostActive { host } => hosts::mark_active(&model.hosts, host),
             CommandBody::MarkHostInactive { host, last_heard } => {
-                hosts::mark_inactive(model, HostInactive { host, last_heard })
+                hosts::mark_inactive(&model.hosts, HostInactive { host, last_heard })
             }
-            CommandBody::RemoveHost { host } => hosts::remove(model, HostRemoved { host, by }),
-            CommandBody::TransferLeadership { to } => hosts::check_leadership_transfer(model, to),
+            CommandBody::RemoveHost { host } => super::membership::remove(model, HostRemoved { host, by }),
+            CommandBody::TransferLeadership { to } => hosts::check_leadership_transfer(&model.hosts, to),
             CommandBody::IssueJoinToken {
                 token,
                 verifier,
                 role,
                 seconds,
-            } => join_tokens::issue(model, token, verifier, role, seconds, by, now),
+            } => join_tokens::issue(&model.join_tokens, token, verifier, role, seconds, by, now),
             CommandBody::RevokeJoinToken { token } => {
-                join_tokens::revoke(model, JoinTokenRevoked { token, by })
+                join_tokens::revoke(&model.join_tokens, JoinTokenRevoked { token, by })
             }
             CommandBody::AddAuthority { certificate } => {
-                authorities::add(model, AuthorityAdded { certificate, by })
+                authorities::add(&model.authorities, AuthorityAdded { certificate, by })
             }
             CommandBody::RetireAuthority { key_hash } => {
-                authorities::retire(model, AuthorityRetired { key_hash, by })
+                authorities::retire(&model.authorities, AuthorityRetired { key_hash, by })
             }
             CommandBody::SwitchHost(switched) => {
-                hosts::switch(model, &self.origin, self.observed_at, switched)
+                hosts::switch(&model.hosts, &self.origin, self.observed_at, switched)
             }
-            CommandBody::SetHostMode(order) => hosts::set_mode(model, order),
-            CommandBody::RecordTest(tested) => hosts::record_test(model, &self.origin, tested),
+            CommandBody::SetHostMode(order) => hosts::set_mode(&model.hosts, order),
+            CommandBody::RecordTest(tested) => hosts::record_test(&model.hosts, &self.origin, tested),
             CommandBody::AnnounceKey(announced) => {
-                hosts::announce_key(model, &self.origin, announced)
+                hosts::announce_key(&model.hosts, &self.origin, announced)
             }
             CommandBody::ReportVersions(reported) => {
-                hosts::require_own_report(model, &self.origin, reported.host)
+                hosts::require_own_report(&model.hosts, &self.origin, reported.host)
                     .map(|()| vec![reported.into()])
             }
             CommandBody::ReportAddresses(reported) => {
                 addresses::decide_address_report(model, &self.origin, reported, at)
             }
             CommandBody::DropSpool(dropped) => {
-                hosts::record_dropped_observations(model, &self.origin, dropped)
+                { let acknowledged = model.acknowledged_sequence(dropped.host, self.origin.incarnation);
+hosts::record_dropped_observations(&model.hosts, &self.origin, dropped, acknowledged) }
             }
-            CommandBody::CutChapter { last } => chapters::cut(model, last),
-            CommandBody::SealChapter(sealed) => chapters::seal(model, sealed),
+            CommandBody::CutChapter { last } => chapters::cut(&model.chapters, model.applied(), last),
+            CommandBody::SealChapter(sealed) => chapters::seal(&model.chapters, sealed),
             CommandBody::WitnessSeal(witnessed) => {
-                hosts::require_own_report(model, &self.origin, witnessed.host)?;
-                chapters::witness(model, witnessed)
+                hosts::require_own_report(&model.hosts, &self.origin, witnessed.host)?;
+                chapters::witness(&model.chapters, &model.hosts, witnessed)
             }
             CommandBody::AnnounceState(saved) => {
-                hosts::require_own_report(model, &self.origin, saved.host)?;
-                chapters::announce_state(model, saved)
+                hosts::require_own_report(&model.hosts, &self.origin, saved.host)?;
+                chapters::announce_state(&model.chapters, saved)
             }
             CommandBody::RollUpAttacks { chapter, counts } => {
-                chapters::roll_up(model, chapter, counts)
+                chapters::roll_up(&model.chapters, chapter, counts)
             }
-            CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
+            CommandBody::CutRetention { chapter } => chapters::erase(&model.chapters, chapter, by, at),
             CommandBody::Feed(requested) => feeds::decide_feed_event(&model.feeds, requested),
             CommandBody::License(requested) => model.license.decide(*requested, by, at),
-            CommandBody::ExpireBlocks => Ok(denylist::expiry_events(model, at)),
+            CommandBody::ExpireBlocks => Ok(denylist::expiry_events(protection, at)),
             CommandBody::RecordSignIn(began) => {
-                sessions::record_sign_in(model, &self.origin, began)
+                sessions::record_sign_in(&model.sessions, &model.hosts, &self.origin, began)
             }
             CommandBody::RecordFailedSignIns(failed) => {
-                sessions::record_failed_sign_ins(model, &self.origin, failed)
+                sessions::record_failed_sign_ins(&model.hosts, &self.origin, failed)
             }
             CommandBody::EndSessions(ended) => {
-                sessions::end_sessions(model, self.origin.host, ended)
+                sessions::end_sessions(&model.sessions, &model.hosts, self.origin.host, ended)
             }
             CommandBody::Account(requested) => self.change_accounts(model, *requested, now),
-            CommandBody::Mail(requested) => super::mail::decide(model, self, *requested, now),
+            CommandBody::Mail(requested) => super::mail::causes::decide_mail(model, self, *requested, now),
             CommandBody::Compute(command) => super::compute::decide(model, self, *command, now),
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),
@@ -753,15 +681,15 @@ impl Command {
                 .accounts
                 .decide(&model.sessions, &self.by, requested.clone(), now.clock)?;
         if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = requested {
-            if let Some(what) = model.compute.use_of(&customer) {
+            if let Some(what) = model.compute.copies().use_of(&customer) {
                 return Err(Refused::InUse(customer, what).into());
             }
             events.splice(
                 ..0,
-                super::compute::customer_kept_event(model, &customer, now.clock)?,
+                crate::tasks::customer_kept_event(model.compute.customers(), &model.accounts, &customer, now.clock)?,
             );
         }
-        super::compute::check_account_quotas(model, &events)
+        model.compute.customers().check_account_quotas(&model.accounts, &events)
             .map(|()| events)
             .map_err(Rejection::from)
     }

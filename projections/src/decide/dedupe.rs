@@ -15,7 +15,7 @@ use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSe
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::command::HOUSEKEEPING;
+use crate::decide::access::rights::HOUSEKEEPING;
 
 /// How long a command's id is remembered. A request that is repeated after more than a day counts
 /// as a new one.

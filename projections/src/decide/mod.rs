@@ -22,7 +22,9 @@
 //! Rules do not end each other: a block stays behind a denial or an allowance, and applies again
 //! when that is removed or ends.
 
-mod access;
+pub(crate) mod membership;
+pub(crate) mod rights;
+pub(crate) mod access;
 mod cluster;
 mod command;
 mod compute;
@@ -30,7 +32,7 @@ mod dedupe;
 mod edits;
 mod mail;
 mod model;
-mod protection;
+pub(crate) mod protection;
 mod refusal_text;
 mod rejection;
 #[cfg(test)]
@@ -42,7 +44,7 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 
 pub use access::accounts::{Accounts, ApiToken, Totp, User};
-pub use access::api_tokens::MAX_API_TOKENS;
+pub use crate::limits::MAX_API_TOKENS;
 pub use access::explain::{AccessFinding, AccessQuestion};
 pub use access::reach::{Rights, rate_limited_customers};
 pub use access::refused::{Refused, Unprobed, quoted};
@@ -64,22 +66,21 @@ pub use cluster::join_tokens::{
 };
 pub use cluster::license::{License, LicenseState, Licensing};
 pub use cluster::log_time::{CLOCK_TOLERANCE, Times};
-pub use command::{
-    BlockItem, Command, CommandBody, CommandPriority, Expiry, HOUSEKEEPING, ListItem, MAX_BATCH,
-    MAX_LISTED, MAX_UNBLOCKED, Part, block_id,
-};
+pub use command::{Command, CommandBody, CommandPriority, Part};
+pub use crate::decide::access::rights::HOUSEKEEPING;
 pub use compute::*;
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
 pub use mail::{
     ALERT_MAILS_PER_CUSTOMER, ATTEMPTS_IN_ORDER, Alerts, Calendar, Channel, Claim, Day,
-    MAX_DEFERRAL, MAX_SILENCE_SECONDS, MAX_WAITING, Mail, Message, OpenAlert, Outbox, Queue,
+    MAX_DEFERRAL, MAX_SILENCE_SECONDS, MAX_WAITING, Mail, Message, OpenAlert, Outbox, Queue, Recipients,
     check_address, is_account_mail, may_get_alerts,
 };
-pub use model::{Model, Overflows, Verdict};
+pub use model::{Model, Overflows};
 pub use protection::*;
 pub use refusal_text::RefusalText;
 pub use rejection::{Refusal, Rejection};
 
+pub(crate) use cluster::hosts::Hosts;
 pub(crate) use cluster::log_time::LogTime;
 pub(crate) use protection::addresses::DeniedBy;
 
@@ -117,7 +118,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     if let Some(index) = model.dedupe.applied_at(command.id, &command.origin) {
         return Ok(Decision::AlreadyApplied { index });
     }
-    let rights = access::rights::check_rights(model, command, now.clock)?;
+    let rights = rights::check_rights(model, command, now.clock)?;
     let now = Times {
         log: model.next_accepted_at(now.log),
         ..now
@@ -128,17 +129,21 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     if !matches!(command.body, CommandBody::Together(_)) {
         add_consequences(model, &command.body, &mut events, now);
     }
-    mail::rate_limit_account_mail(model, rights.as_ref(), &mut events, now.log)?;
+    mail::rate_limit_account_mail(&model.mail, &model.accounts, rights.as_ref(), &mut events, now.log)?;
     if let Some(rights) = rights {
-        access::rights::append_caller_events(model, command, &rights, &mut events);
+        rights::append_caller_events(model, command, &rights, &mut events);
     }
     Ok(Decision::Events(events))
 }
 
 /// Adds what follows from the events of any command: ended unblocks, and messages.
 fn add_consequences(model: &Model, body: &CommandBody, events: &mut Vec<Event>, now: Times) {
-    protection::unblocks::end_with_blocks(model, events);
-    model.log_time.adjust_end_times(events, body, now);
+    protection::unblocks::end_with_blocks(&model.protection(), events);
+    let is_absolute_date = |end| {
+        matches!(body, CommandBody::ListNetworks { items, .. }
+            if items.iter().any(|item| item.expiry == Expiry::At(end)))
+    };
+    model.log_time.adjust_end_times(events, is_absolute_date, now);
     mail::queue_messages(model, body, events, now.log);
 }
 
@@ -153,7 +158,7 @@ pub(crate) fn decide_again(model: &Model, observation: &Command, at: Timestamp) 
 pub(crate) fn expired_events(model: &Model, at: Timestamp) -> Vec<Event> {
     let is_due = model.next_expiry().is_some_and(|end| end <= at);
     if is_due {
-        denylist::expiry_events(model, at)
+        denylist::expiry_events(&model.protection(), at)
     } else {
         Vec::new()
     }

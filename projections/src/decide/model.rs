@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AttackEvent, AuthFailuresCounted, ChapterEvent, DenylistEvent, EnforcementMode, Event, Feature,
@@ -20,15 +19,17 @@ use super::cluster::hosts::{EventContext, Exclusion, HostState, Hosts, Member};
 use super::cluster::join_tokens::{JoinToken, JoinTokens};
 use super::dedupe::Dedupe;
 use super::edits::Edits;
-use super::protection::addresses::{Addresses, DeniedBy};
+use super::protection::addresses::Addresses;
 use super::protection::auth_failures::AuthFailures;
 use super::protection::denylist;
 use super::protection::endpoints::Endpoints;
 use super::protection::feeds::Feeds;
-use super::protection::precedence::{self, AddressRules, CountryAccess};
+use super::protection::precedence::{AddressRules, Verdict};
 use super::protection::settings::Settings;
+use super::protection::state::Protection;
+use super::cluster::chapters::{ChapterLimits, LogStats, is_cut_due};
+use super::{CommandBody, Recipients};
 use super::{Accounts, Compute, KnownSources, Licensing, LogTime, Mail, Sessions, Times};
-use crate::address::{NeverBlocked, canonical, special_meaning};
 use crate::erasure::Erasure;
 
 /// The state against which commands are decided. Every host keeps one of the committed log, which
@@ -60,47 +61,13 @@ pub struct Model {
     pub accounts: Accounts,
     /// The settings of mail, and the outbox.
     pub mail: Mail,
+    /// Earlier saved states have this under `compute`, in one map: see `Compute::from_flat_form`.
+    #[serde(default, rename = "subjects")]
     pub compute: Compute,
     pub(crate) log_time: LogTime,
     level: Level,
     applied: LogIndex,
     last_accepted_at: Timestamp,
-}
-
-/// What applies to an address: the result of the first step of [`super::precedence`] that decides.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    /// The address is never blocked, whatever the lists say.
-    NeverBlocked(NeverBlocked),
-    /// An administrator has allowed the address. Among administrators' list entries the longest
-    /// prefix wins, and the allowance wins a tie.
-    Allowed {
-        network: IpNet,
-        /// `None` if the entry does not expire.
-        until: Option<Timestamp>,
-    },
-    /// The address is on the denylist.
-    Denied {
-        network: IpNet,
-        /// `None` if the entry does not expire.
-        until: Option<Timestamp>,
-    },
-    /// The address is blocked for a time.
-    Blocked { until: Timestamp },
-    /// The address is blocked on SIP ports for some minutes.
-    SoftBlocked { until: Timestamp },
-    /// No rule applies.
-    Free,
-}
-
-impl Verdict {
-    /// Whether the address is blocked, at least on SIP ports.
-    pub const fn drops(&self) -> bool {
-        match self {
-            Self::Denied { .. } | Self::Blocked { .. } | Self::SoftBlocked { .. } => true,
-            Self::NeverBlocked(_) | Self::Allowed { .. } | Self::Free => false,
-        }
-    }
 }
 
 /// Counts of the entries that were dropped because a limit was reached.
@@ -130,7 +97,7 @@ impl Model {
             self.mail.evolve(event, &self.accounts, index, at);
             self.known_sources.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
-            self.compute.update_owners(event, &mut self.accounts, at);
+            self.compute.servers_mut().update_owners(event, &mut self.accounts, at);
             match event {
                 Event::Mail(_)
                 | Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {
@@ -195,7 +162,7 @@ impl Model {
         match event {
             DenylistEvent::AddressBlocked(event) => {
                 self.addresses.block(event, host, at);
-                if self.compute.server_sending_from(event.source).is_some() {
+                if self.compute.networks().server_sending_from(event.source).is_some() {
                     self.addresses.block_pair(event, at);
                 }
             }
@@ -280,9 +247,24 @@ impl Model {
         }
     }
 
+    /// The parts of the state from which the protection decides and plans.
+    pub fn protection(&self) -> Protection<'_> {
+        Protection {
+            addresses: &self.addresses,
+            auth_failures: &self.auth_failures,
+            settings: &self.settings,
+            known_sources: &self.known_sources,
+            feeds: &self.feeds,
+            hosts: &self.hosts,
+            endpoints: &self.endpoints,
+            accounts: &self.accounts,
+            customers: self.compute.customers(),
+        }
+    }
+
     /// What applies to an address now. A block of a single port does not count.
     pub fn verdict(&self, address: IpAddr, now: Timestamp) -> Verdict {
-        precedence::verdict(&self.address_rules(address, None, now))
+        self.protection().verdict(address, now)
     }
 
     /// All rules about an address, and about one of its ports if `port` is set.
@@ -292,43 +274,7 @@ impl Model {
         port: Option<u16>,
         now: Timestamp,
     ) -> AddressRules {
-        let address = canonical(address);
-        let owner = self.hosts.owner(address).map(NeverBlocked::Host);
-        #[cfg(bug = "untouchable_blocked")]
-        let owner = if log_format::planted::is_on("untouchable_blocked") {
-            None
-        } else {
-            owner
-        };
-        let never_blocked = special_meaning(address).or(owner);
-        if never_blocked.is_some() {
-            return AddressRules {
-                never: never_blocked,
-                ..AddressRules::default()
-            };
-        }
-        let allowed = self.addresses.allowance(address, now);
-        #[cfg(bug = "allowance_ignored")]
-        let allowed = if log_format::planted::is_on("allowance_ignored") {
-            None
-        } else {
-            allowed
-        };
-        AddressRules {
-            never: never_blocked,
-            allowed,
-            denied: self.addresses.denial(address, DeniedBy::Person, now),
-            ports: self.addresses.blocks.blocked_ports(address, port, now),
-            block: self.addresses.blocks.held(address, now),
-            permanent: self
-                .addresses
-                .denial(address, DeniedBy::Threshold, now)
-                .map(|(network, _)| network),
-            feeds: None,
-            country_access: CountryAccess::Open,
-            is_known_source: self.known_sources.has(address, now),
-            is_known_here: false,
-        }
+        self.protection().address_rules(address, port, now)
     }
 
     /// The time of the next entry: later than all earlier ones, even if the clock went back.
@@ -353,6 +299,15 @@ impl Model {
         self.level
     }
 
+    /// Finds the addresses that get mails.
+    pub fn recipients(&self) -> Recipients<'_> {
+        Recipients {
+            mail: &self.mail,
+            accounts: &self.accounts,
+            has_defaults: self.compute.copies().defaults().is_some(),
+        }
+    }
+
     /// The log's time when a host's clock shows `clock`. The two are equal unless the log is ahead.
     pub fn log_time(&self, clock: Timestamp) -> Timestamp {
         self.log_time.now(Times {
@@ -363,12 +318,12 @@ impl Model {
 
     /// Whether a host may only report on itself, and change nothing.
     pub fn is_sensor_only(&self, host: HostId) -> bool {
-        self.hosts.role(host) == Some(HostRole::SensorOnly)
+        self.hosts.is_sensor_only(host)
     }
 
     /// Whether a host only votes, and runs nothing.
     pub fn is_witness(&self, host: HostId) -> bool {
-        self.hosts.role(host) == Some(HostRole::Witness)
+        self.hosts.is_witness(host)
     }
 
     /// The users, roles and customers.
@@ -386,12 +341,8 @@ impl Model {
     }
 
     /// The customer that owns each telephone system.
-    pub const fn owners(&self) -> super::Owners<'_> {
-        super::Owners {
-            compute: &self.compute,
-            endpoints: &self.endpoints,
-            accounts: &self.accounts,
-        }
+    pub fn owners(&self) -> super::Owners<'_> {
+        self.protection().owners()
     }
 
     /// The settings in force.
@@ -411,11 +362,7 @@ impl Model {
 
     /// Whether the host is active according to the log; `None` if it is not in the cluster.
     pub fn host_is_active(&self, host: HostId) -> Option<bool> {
-        match self.hosts.state(host)? {
-            HostState::Active => Some(true),
-            HostState::Inactive { .. } => Some(false),
-            HostState::Removed => None,
-        }
+        self.hosts.is_active(host)
     }
 
     /// Every host that belongs to the cluster, in order of id.
@@ -476,6 +423,13 @@ impl Model {
 
     pub fn chapters(&self) -> &Chapters {
         &self.chapters
+    }
+
+    /// The command that cuts a chapter, if the leader should do that now.
+    pub fn due_cut(&self, now: Timestamp, limits: &ChapterLimits, stats: &LogStats) -> Option<CommandBody> {
+        let last = self.applied;
+        let is_due = is_cut_due(&self.chapters, last, now, limits, stats);
+        is_due.then_some(CommandBody::CutChapter { last })
     }
 
     /// The newest chapter on whose saved state the hosts agree. Two hosts must agree, unless only

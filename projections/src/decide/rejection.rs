@@ -10,7 +10,7 @@ use log_format::ids::{ChapterNumber, HostId, JoinTokenId};
 use log_format::time::Timestamp;
 use thiserror::Error;
 
-use super::protection::feeds::MAX_FEED_NAME;
+use crate::limits::MAX_FEED_NAME;
 use super::{RefusalText, Refused, Unprobed};
 use crate::address::{NeverBlocked, format_network};
 use crate::license::LicenseRefused;

@@ -3,7 +3,7 @@
 use log_format::event::Event;
 use log_format::ids::{CommandId, Salt};
 
-use super::access::rights;
+use super::rights;
 use super::{Command, CommandBody, Model, Part, Refused, Rejection, Times, block_id};
 
 /// The maximum number of parts. The largest request, for a new customer, has seven.

@@ -3,8 +3,9 @@
 use log_format::time::Timestamp;
 use thiserror::Error;
 
-use super::{BEGIN, END, fingerprint};
+
 use crate::moment::moment;
+use log_format::seal::hex;
 
 const CHANGE_ISSUER: &str = "to change the issuer, run `palisade license remove` first";
 const FORCE_OLDER: &str = "use --force to apply it anyway";
@@ -112,4 +113,13 @@ impl LicenseRefused {
     pub fn field(&self) -> Option<&'static str> {
         matches!(self, Self::NoFile(_)).then_some("file")
     }
+}
+
+pub(crate) const BEGIN: &str = "-----BEGIN PALISADE LICENSE-----";
+
+pub(crate) const END: &str = "-----END PALISADE LICENSE-----";
+
+/// A short fingerprint of a licence authority's key, for users to compare.
+pub fn fingerprint(authority: &[u8; 32]) -> String {
+    hex(authority.first_chunk::<8>().map_or(&[], |first| first))
 }

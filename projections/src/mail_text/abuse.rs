@@ -80,6 +80,7 @@ impl Writer<'_> {
         let stop = match self
             .views
             .compute
+            .networks()
             .server_sending_from(*victim)
             .map(|server| &server.profile)
         {
@@ -180,6 +181,7 @@ impl Writer<'_> {
         let server = self
             .views
             .compute
+            .networks()
             .server_sending_from(*source)
             .map(|server| &server.profile);
         let name = server.map_or_else(|| "NAME".to_owned(), |spec| visible(&spec.name));

@@ -42,7 +42,7 @@ impl Writer<'_> {
         });
         let (of_servers, of_hosts): (Vec<_>, Vec<_>) =
             customer_alerts.partition(|alert| alert.subject.kind == SubjectKind::Server);
-        let outages = self.views.compute.outages();
+        let outages = self.views.compute.servers().outages();
         let is_down = |alert: &&Alert| {
             alert
                 .servers
@@ -185,7 +185,7 @@ impl Writer<'_> {
         let holds = rows.iter().filter_map(|row| {
             Some((
                 row.server,
-                hosting.hold_text(hosting.compute.server(row.server.id)?, row.hold?),
+                hosting.hold_text(hosting.compute.inventory().server(row.server.id)?, row.hold?),
             ))
         });
         for (server, why) in holds.take(MAX_ROWS) {

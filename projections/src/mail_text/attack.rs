@@ -139,6 +139,7 @@ impl Writer<'_> {
                 "Attacker",
                 self.views
                     .compute
+                    .networks()
                     .server_sending_from(source)
                     .map(server_text)
                     .unwrap_or_default(),
@@ -276,7 +277,7 @@ impl Writer<'_> {
                 "Phones work from this address, so its block never becomes permanent".to_owned(),
             ];
         }
-        let is_server = self.views.compute.server_sending_from(source).is_some();
+        let is_server = self.views.compute.networks().server_sending_from(source).is_some();
         let note = match self.views.settings.current().block_threshold {
             _ if is_server => {
                 "It is blocked at other virtual servers only, not at its phones and trunks"

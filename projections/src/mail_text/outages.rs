@@ -87,9 +87,9 @@ impl Writer<'_> {
     /// task's.
     pub(super) fn takeovers_mail(&self, task: TaskId, at: Timestamp) -> Option<RenderedMail> {
         let compute = &self.views.compute;
-        let host = compute.task(task)?.at.host;
-        let tasks = compute.takeovers_from(host, at).into_iter();
-        let records = Vec::from_iter(tasks.filter_map(|task| compute.outages().of_task(task.id)));
+        let host = compute.inventory().task(task)?.at.host;
+        let tasks = compute.servers().takeovers_from(host, at).into_iter();
+        let records = Vec::from_iter(tasks.filter_map(|task| compute.servers().outages().of_task(task.id)));
         Some(self.render_takeovers(&self.host_name(host), records, at))
     }
 

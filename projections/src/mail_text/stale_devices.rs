@@ -20,6 +20,7 @@ impl Writer<'_> {
     ) -> Option<RenderedMail> {
         let devices = Vec::from_iter(
             self.views
+                .protection_views()
                 .first_devices_of_day(since, at)
                 .filter(|device| device.customer == customer),
         );

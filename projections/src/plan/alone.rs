@@ -7,31 +7,32 @@ use engine_protocol::{EpochToken, Exclusivity, RunConfig, Startable};
 use log_format::event::{BackupExclusion, OwnRules, ServerSpec, Step, TaskKind};
 use log_format::ids::HostId;
 
-use super::servers::run_config;
-use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Report, SYSTEM, Server, Task};
+use crate::failover::Failover;
+use super::run_config::run_config;
+use crate::decide::{DEFAULT_GRACE, FencingReport, Report, SYSTEM, Server, Task};
 
 /// The servers that should run and whose data is on a host. A server that is being created, moved,
 /// rolled back or deleted is left out, since only the log knows which of its volumes is valid.
-pub fn startable_servers(compute: &Compute, host: HostId) -> Vec<Startable> {
+pub fn startable_servers(failover: Failover<'_>, host: HostId) -> Vec<Startable> {
     // A failover may wait for ever, as when the majority is lost in the meantime.
     let is_waiting = |task: &Task| task.is_failover() && task.result_of(Step::Stop).is_none();
     let is_in_doubt = |task: &&Task| {
         task.controls_start_and_stop() && task.work != TaskKind::Restart && !is_waiting(task)
     };
     let in_doubt = BTreeSet::from_iter(
-        compute
-            .open_tasks()
+        failover
+            .inventory().open_tasks()
             .filter(is_in_doubt)
             .filter_map(Task::server),
     );
     let at_sites = BTreeSet::from_iter(
-        compute
-            .sites()
-            .flat_map(|site| compute.servers_sent_to(&site.site.name)),
+        failover
+            .sites().all()
+            .flat_map(|site| failover.sites().servers_sent_to(&site.site.name)),
     );
     let entry = |server: &Server| {
         let (pool, exclusivity) = if server.place.host == host {
-            let is_copied = compute.is_leased(server) || at_sites.contains(&server.id);
+            let is_copied = failover.is_leased(server) || at_sites.contains(&server.id);
             #[cfg(bug = "nothing_boots_alone")]
             let is_copied = is_copied || log_format::planted::is_on("nothing_boots_alone");
             (
@@ -43,10 +44,10 @@ pub fn startable_servers(compute: &Compute, host: HostId) -> Vec<Startable> {
                 },
             )
         } else {
-            let point = compute
-                .replicas(server)
+            let point = failover
+                .inventory().replicas(server)
                 .rfind(|point| point.place.host == host)?;
-            (!compute.is_shared(&server.place) && !compute.is_outdated(point)).then_some(())?;
+            (!failover.inventory().is_shared(&server.place) && !failover.copies().is_outdated(point)).then_some(())?;
             (
                 &point.place.pool,
                 Exclusivity::Standby(server.place.host, point.id),
@@ -57,27 +58,27 @@ pub fn startable_servers(compute: &Compute, host: HostId) -> Vec<Startable> {
             epoch: server.epoch,
         };
         let is_wanted = server.is_on
-            && compute.taken_over_by(server.id).is_none()
+            && failover.sites().taken_over_by(server.id).is_none()
             && !in_doubt.contains(&server.id);
         is_wanted.then(|| Startable {
             epoch_token,
-            definition: run_config(compute, &server.profile, pool),
+            definition: run_config(failover.servers(), &server.profile, pool),
             exclusivity,
         })
     };
-    compute.servers().filter_map(entry).collect()
+    failover.inventory().servers().filter_map(entry).collect()
 }
 
 /// The report about a server that an administrator has started on a host from a recovery point;
 /// `None` if the log already has that volume.
-pub fn ran_alone_report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
+pub fn ran_alone_report(failover: Failover<'_>, host: HostId, started: &Startable) -> Option<Report> {
     let (Exclusivity::Standby(holder, _), server) =
         (started.exclusivity, started.epoch_token.server)
     else {
         return None;
     };
     let pool = started.definition.pool.clone();
-    let fencing_report = match compute.server(server) {
+    let fencing_report = match failover.inventory().server(server) {
         Some(_) => FencingReport::RanAlone {
             server,
             pool,
@@ -89,7 +90,7 @@ pub fn ran_alone_report(compute: &Compute, host: HostId, started: &Startable) ->
             spec: Box::new(settings_of(&started.definition)),
         },
     };
-    (!compute.knows_volume_at(server, host)).then_some(Report::Fencing(fencing_report))
+    (!failover.knows_volume_at(server, host)).then_some(Report::Fencing(fencing_report))
 }
 
 /// Minimal settings: enough to inspect a server's data, without its network.

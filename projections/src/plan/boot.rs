@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use log_format::ids::ServerId;
 
+use crate::failover::Failover;
 use super::leases::HostContext;
-use super::reconciler::Effect;
-use super::servers::{Action, ActionKey, PlannedAction};
-use crate::decide::{Compute, Task};
+use super::effects::Effect;
+use super::actions::{Action, ActionKey, PlannedAction};
+use crate::decide::{Task};
 
 /// How long after its start a host waits for a majority. Then it starts the servers that need no
 /// lease from the state that it has.
@@ -52,10 +53,10 @@ impl Boot {
 
     pub(super) fn ask_sites(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
         self.sites.get_or_insert_with(|| {
-            let names = context.compute.sites().map(|state| &state.site.name);
+            let names = context.failover.sites().all().map(|state| &state.site.name);
             let names = Vec::from_iter(
                 names
-                    .filter(|name| !context.compute.servers_sent_to(name).is_empty())
+                    .filter(|name| !context.failover.sites().servers_sent_to(name).is_empty())
                     .cloned(),
             );
             effects.extend(names.iter().cloned().map(Effect::AskSite));
@@ -97,8 +98,8 @@ impl Boot {
                     || self.awaits_site(*server, context, effects)
             }
             (ActionKey::Step(task, ..), Action::StartLeased(_)) => context
-                .compute
-                .task(*task)
+                .failover
+                .inventory().task(*task)
                 .and_then(Task::server)
                 .is_some_and(|server| self.awaits_site(server, context, effects)),
             // A snapshot for a copy would label outdated data with the current time. A host with an
@@ -107,7 +108,7 @@ impl Boot {
             | (ActionKey::DetectChanges(server, _) | ActionKey::Routine(server, _), _) => {
                 self.awaits_site(*server, context, effects)
                     || !is_confirmed
-                    || is_over(&planned.name, context.compute)
+                    || is_over(&planned.name, context.failover)
             }
             _ => false,
         }
@@ -123,13 +124,13 @@ impl Boot {
             .iter_mut()
             .flatten()
             .any(|(site, query)| match query {
-                SiteQuery::Open => context.compute.servers_sent_to(site).contains(&server),
+                SiteQuery::Open => context.failover.sites().servers_sent_to(site).contains(&server),
                 SiteQuery::Answered(_, taken_over) if !taken_over.contains(&server) => false,
                 // The site lists a server until it has been notified of the failback.
                 SiteQuery::Answered(..)
                     if context
-                        .compute
-                        .returned_from(site)
+                        .failover
+                        .sites().returned_from(site)
                         .iter()
                         .any(|(id, _)| *id == server) =>
                 {
@@ -147,11 +148,11 @@ impl Boot {
 }
 
 /// Whether the log shows that a step of a copy, planned from an older state, is already over.
-fn is_over(name: &ActionKey, compute: &Compute) -> bool {
+fn is_over(name: &ActionKey, failover: Failover<'_>) -> bool {
     match name {
-        ActionKey::Step(task, step, _) => compute.task(*task).and_then(Task::step) != Some(*step),
-        ActionKey::DetectChanges(server, run) | ActionKey::Routine(server, run) => compute
-            .routine_of(*server)
+        ActionKey::Step(task, step, _) => failover.inventory().task(*task).and_then(Task::step) != Some(*step),
+        ActionKey::DetectChanges(server, run) | ActionKey::Routine(server, run) => failover
+            .copies().routine_of(*server)
             .is_none_or(|routine| routine.run != *run),
         ActionKey::Power(_) | ActionKey::Clear(_) | ActionKey::Spent(_) => false,
     }

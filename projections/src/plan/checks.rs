@@ -7,19 +7,21 @@ use log_format::event::{
     DEFAULT_SIP_PORT, EngineKind, HealthCheckSetting, Nic, NicAddress, ServerSpec,
 };
 
-use super::servers::{Action, epoch_token, restore_test_epoch_token, run_config};
-use crate::decide::{Compute, Server, Task};
+use crate::servers::Servers;
+use super::actions::{Action, epoch_token, restore_test_epoch_token};
+use super::run_config::run_config;
+use crate::decide::{Server, Task};
 
-pub(super) fn probed_snapshot(compute: &Compute, task: &Task) -> Option<Action> {
-    let server = compute.server(task.server()?)?;
+pub(super) fn probed_snapshot(servers: Servers<'_>, task: &Task) -> Option<Action> {
+    let server = servers.inventory().server(task.server()?)?;
     // Probing a VM changes its port, so only a VM with a required health check is probed.
     let may_probe =
-        server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
+        server.profile.engine == EngineKind::Lxc || servers.inventory().required_check(server).is_some();
     let probe = if may_probe {
         health_probe_of(
-            compute,
+            servers,
             server,
-            compute.health_check_of_copy(server.id, &server.profile),
+            servers.copies().health_check_of_copy(server.id, &server.profile),
         )
     } else {
         None
@@ -27,44 +29,44 @@ pub(super) fn probed_snapshot(compute: &Compute, task: &Task) -> Option<Action> 
     Some(Action::Probed(
         server.id,
         probe,
-        EngineRequest::Snapshot(epoch_token(compute, server.id)?, task.snapshot_point()),
+        EngineRequest::Snapshot(epoch_token(servers.inventory(), server.id)?, task.snapshot_point()),
     ))
 }
 
 /// The probe for a server's health check; `None` if there is no check.
 pub fn health_probe_of(
-    compute: &Compute,
+    servers: Servers<'_>,
     server: &Server,
     check: HealthCheckSetting,
 ) -> Option<HealthProbe> {
     HealthProbe::from_setting(
         check,
-        run_config(compute, &server.profile, &server.place.pool).nic,
+        run_config(servers, &server.profile, &server.place.pool).nic,
     )
 }
 
 /// The probe that checks whether a server has the gateway of its first NIC; `None` if it has no
 /// NIC.
-pub fn gateway_probe(compute: &Compute, server: &Server) -> Option<HealthProbe> {
-    nic_of(compute, server).map(HealthProbe::Gateway)
+pub fn gateway_probe(servers: Servers<'_>, server: &Server) -> Option<HealthProbe> {
+    nic_of(servers, server).map(HealthProbe::Gateway)
 }
 
 /// The NIC at which a host reaches one of its servers.
-pub fn nic_of(compute: &Compute, server: &Server) -> Option<NicConfig> {
-    run_config(compute, &server.profile, &server.place.pool).nic
+pub fn nic_of(servers: Servers<'_>, server: &Server) -> Option<NicConfig> {
+    run_config(servers, &server.profile, &server.place.pool).nic
 }
 
-pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest> {
+pub(super) fn test_boot(servers: Servers<'_>, task: &Task) -> Option<EngineRequest> {
     // The snapshot's record is gone if its server was deleted meanwhile; then use the task's
     // settings.
-    let point = compute.point_booted_by(task);
+    let point = servers.inventory().point_booted_by(task);
     let profile = point
-        .map(|point| compute.guarded_settings_of(point))
+        .map(|point| servers.guarded_settings_of(point))
         .or_else(|| task.profile.clone())?;
-    let mut definition = test_boot_config(compute, &profile, &task.at.pool);
-    definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point))
+    let mut definition = test_boot_config(servers, &profile, &task.at.pool);
+    definition.expects_sip = point.is_some_and(|point| servers.copies().expects_sip(point))
         || profile.origin == ImportResult::ORIGIN;
-    let check = compute.health_check_of_copy(task.server()?, &profile);
+    let check = servers.copies().health_check_of_copy(task.server()?, &profile);
     definition.test_health_check =
         Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
     Some(EngineRequest::TestBoot(
@@ -75,8 +77,8 @@ pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest>
 
 /// The settings of a copy that boots without a network. The copy keeps its addresses even where
 /// their networks are unknown, as at a site, because a telephone system may listen on those alone.
-fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
-    let mut definition = run_config(compute, profile, pool);
+fn test_boot_config(servers: Servers<'_>, profile: &ServerSpec, pool: &str) -> RunConfig {
+    let mut definition = run_config(servers, profile, pool);
     let addresses = || {
         profile
             .nics
@@ -84,8 +86,8 @@ fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunC
             .flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)))
     };
     let is_known = |address: &NicAddress| {
-        compute
-            .network(&address.network)
+        servers
+            .networks().network(&address.network)
             .is_some_and(|known| known.range.contains(&address.address))
     };
     if !addresses().all(|(_, address)| is_known(address)) {

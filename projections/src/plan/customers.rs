@@ -10,8 +10,9 @@ use log_format::event::{
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::customers::Customers;
 use crate::decide::precedence::names_one_address;
-use crate::decide::{Compute, CustomerLists, KnownSources, Owners};
+use crate::decide::{CustomerLists, KnownSources, Owners};
 use crate::spans::{AddressRange, flatten};
 
 /// The rules for the packets to one customer's systems. No two ranges of sources overlap.
@@ -120,7 +121,7 @@ pub fn rules(
     known_sources: &KnownSources,
     now: Timestamp,
 ) -> Vec<CustomerRules> {
-    if !owners.compute.has_customer_lists() {
+    if !owners.customers.has_customer_lists() {
         return Vec::new();
     }
     let mut systems: BTreeMap<&str, Vec<AddressRange>> = BTreeMap::new();
@@ -128,7 +129,7 @@ pub fn rules(
         systems.entry(customer).or_default().push(range);
     }
     let rules = owners
-        .compute
+        .customers
         .customer_lists()
         .filter_map(|(customer, lists)| {
             Some(CustomerRules::new(
@@ -154,13 +155,13 @@ pub struct CustomersChange {
 }
 
 impl CustomersChange {
-    /// Adds an event's changes. `compute` must already have applied the event.
+    /// Adds an event's changes. `customers` must already have applied the event.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "few events are about lists or addresses"
     )]
-    pub(super) fn add_event(&mut self, event: &Event, compute: &Compute) {
-        let has_lists = compute.has_customer_lists();
+    pub(super) fn add_event(&mut self, event: &Event, customers: Customers<'_>) {
+        let has_lists = customers.has_customer_lists();
         self.is_outdated |= match event {
             Event::Compute(event) => match &**event {
                 ComputeEvent::CustomerUnblocked(event) => self.forget(event.source),

@@ -30,7 +30,7 @@ pub use self::pairs::MAX_PAIRS;
 use super::customers::{self, CustomerRules, CustomersChange};
 use crate::block_table::networks_from;
 use crate::decide::precedence::names_one_address;
-use crate::decide::{DeniedBy, Exclusion, Model, Pair, Verdict};
+use crate::decide::{DeniedBy, Exclusion, Pair, Protection, Verdict};
 
 /// The wanted state of the kernel.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,10 +79,10 @@ pub struct KernelSettings {
 }
 
 impl KernelSettings {
-    fn of(model: &Model, host: HostId) -> Self {
-        let settings = &model.settings;
+    fn of(protection: &Protection<'_>, host: HostId) -> Self {
+        let settings = protection.settings;
         let is_enforced = |rule| settings.mode_of(rule) == RuleMode::Enforce;
-        let exclusion = model.host_exclusion(host).cloned();
+        let exclusion = protection.hosts.exclusion(host).cloned();
         Self {
             mode: if exclusion.is_some() {
                 EnforcementMode::Watch
@@ -94,7 +94,7 @@ impl KernelSettings {
             // The kernel needs a module to distinguish servers from hosts, and only hosts that run
             // servers must have it.
             block_scope: match settings.block_scope {
-                BlockScope::Servers if model.compute.networks().next().is_none() => {
+                BlockScope::Servers if protection.networks().all().next().is_none() => {
                     BlockScope::Signalling
                 }
                 scope @ (BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers) => {
@@ -277,39 +277,39 @@ impl FirewallPlan {
 
 /// The full plan of a host at `now`. It walks all lists, so it is only used at start-up and for
 /// convergence.
-pub fn desired_plan(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
+pub fn desired_plan(protection: &Protection<'_>, host: HostId, now: Timestamp) -> FirewallPlan {
     let mut plan = FirewallPlan {
         blocked: BTreeMap::new(),
         soft_blocked: BTreeMap::new(),
         port_blocks: BTreeMap::new(),
         at_systems: BTreeMap::new(),
-        pairs: pairs::blocked_pairs(model, host, now),
-        blocked_nets: model
+        pairs: pairs::blocked_pairs(protection, host, now),
+        blocked_nets: protection
             .addresses
             .blocks
             .networks()
-            .filter(|network| is_network_blocked(model, network, now))
+            .filter(|network| is_network_blocked(protection, network, now))
             .collect(),
-        denied: model
+        denied: protection
             .addresses
             .denied
             .iter(now)
-            .filter(|(network, denial)| is_in_force(model, *network, denial.by, now))
+            .filter(|(network, denial)| is_in_force(protection, *network, denial.by, now))
             .map(|(network, _)| network)
             .collect(),
-        spared: spared_sources(model, now),
-        allowed: model
+        spared: spared_sources(protection, now),
+        allowed: protection
             .addresses
             .allowed
             .iter(now)
             .map(|(network, _)| network)
             .collect(),
-        never_block: never_block(model),
-        customers: customers::rules(model.owners(), &model.known_sources, now),
-        settings: KernelSettings::of(model, host),
+        never_block: never_block(protection),
+        customers: customers::rules(protection.owners(), protection.known_sources, now),
+        settings: KernelSettings::of(protection, host),
     };
-    for address in model.addresses.blocks.addresses() {
-        match address_plan(model, address, now) {
+    for address in protection.addresses.blocks.addresses() {
+        match address_plan(protection, address, now) {
             AddressPlan::Free => {}
             AddressPlan::SoftBlocked { until } => {
                 plan.soft_blocked.insert(address, until);
@@ -318,11 +318,11 @@ pub fn desired_plan(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan
                 plan.blocked.insert(address, until);
             }
         }
-        let ports = port_plan(model, address, now);
+        let ports = port_plan(protection, address, now);
         if !ports.is_empty() {
             plan.port_blocks.insert(address, ports);
         }
-        let blocks = at_systems::of_source(model, address, now);
+        let blocks = at_systems::of_source(protection, address, now);
         if !blocks.is_empty() {
             plan.at_systems.insert(address, blocks);
         }
@@ -394,33 +394,39 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
 
 /// The changes of one entry to a host's plan, after the model has folded it. The cost grows with
 /// the entry, not with the lists.
-pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallChange {
+pub fn changes_of(
+    envelope: &Envelope,
+    protection: &Protection<'_>,
+    host: HostId,
+) -> FirewallChange {
     let now = envelope.accepted_at;
     let mut change = FirewallChange::default();
     for recorded in &envelope.events {
-        change.customers.add_event(&recorded.event, &model.compute);
+        change
+            .customers
+            .add_event(&recorded.event, protection.customers);
         match &recorded.event {
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
-                change.replan_blocks_at_systems(spared.source, model, now)
+                change.replan_blocks_at_systems(spared.source, protection, now)
             }
             Event::Attack(AttackEvent::Observed(attack))
-                if at_systems::is_overruled(attack, model, now) =>
+                if at_systems::is_overruled(attack, protection, now) =>
             {
                 change.overruled.insert(attack.source);
             }
             Event::Attack(_) => {}
-            Event::Denylist(event) => change.replan_for_denylist_event(event, model, now),
+            Event::Denylist(event) => change.replan_for_denylist_event(event, protection, now),
             Event::Settings(SettingsEvent::Changed(_)) => {
-                change.settings = Some(KernelSettings::of(model, host))
+                change.settings = Some(KernelSettings::of(protection, host))
             }
             Event::Settings(_) => {} // Each host has a new GeoIP database when its file is here.
             Event::Host(
                 HostEvent::Enrolled(_) | HostEvent::Removed(_) | HostEvent::Renumbered(_),
             ) => {
-                change.never_block = Some(never_block(model));
+                change.never_block = Some(never_block(protection));
             }
             Event::Host(HostEvent::ModeSet(order)) if order.host == host => {
-                change.settings = Some(KernelSettings::of(model, host));
+                change.settings = Some(KernelSettings::of(protection, host));
             }
             Event::Host(
                 HostEvent::Active(_)
@@ -438,7 +444,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
                     ComputeEvent::NetworkDefined(_) | ComputeEvent::NetworkRemoved(_)
                 ) =>
             {
-                change.settings = Some(KernelSettings::of(model, host));
+                change.settings = Some(KernelSettings::of(protection, host));
             }
             Event::Membership(_)
             | Event::Chapter(_)
@@ -454,15 +460,20 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
     if envelope
         .events
         .iter()
-        .any(|recorded| pairs::are_changed_by(&recorded.event, model))
+        .any(|recorded| pairs::are_changed_by(&recorded.event, protection))
     {
-        change.pairs = Some(pairs::blocked_pairs(model, host, now));
+        change.pairs = Some(pairs::blocked_pairs(protection, host, now));
     }
     change
 }
 
 impl FirewallChange {
-    fn replan_for_denylist_event(&mut self, event: &DenylistEvent, model: &Model, now: Timestamp) {
+    fn replan_for_denylist_event(
+        &mut self,
+        event: &DenylistEvent,
+        protection: &Protection<'_>,
+        now: Timestamp,
+    ) {
         match event {
             // The block of a server changes only pairs.
             DenylistEvent::AddressBlocked(AddressBlocked {
@@ -470,52 +481,52 @@ impl FirewallChange {
                 scope,
                 reason: BlockReason::Attack { .. },
                 ..
-            }) if model.addresses.pairs.has(*source) && !scope.is_at_system() => {}
+            }) if protection.addresses.pairs.has(*source) && !scope.is_at_system() => {}
             DenylistEvent::AddressBlocked(AddressBlocked { source, scope, .. }) => match scope {
-                Scope::Address => self.replan_address(*source, model, now),
-                Scope::AddressPort(_) => self.replan_ports(*source, model, now),
+                Scope::Address => self.replan_address(*source, protection, now),
+                Scope::AddressPort(_) => self.replan_ports(*source, protection, now),
                 Scope::PortAtSystem(_) | Scope::AroundPhones => {
-                    self.replan_blocks_at_systems(*source, model, now)
+                    self.replan_blocks_at_systems(*source, protection, now)
                 }
                 Scope::Prefix(_) => {
-                    self.replan_network_block(network_of(*source, *scope), model, now)
+                    self.replan_network_block(network_of(*source, *scope), protection, now)
                 }
             },
             #[cfg(bug = "release_not_enforced")]
             DenylistEvent::AddressReleased(_)
                 if log_format::planted::is_on("release_not_enforced") => {}
             DenylistEvent::AddressReleased(AddressReleased { source, cause: _ }) => {
-                self.replan_address(*source, model, now);
-                self.replan_ports(*source, model, now);
-                self.replan_blocks_at_systems(*source, model, now);
-                self.replan_denial(IpNet::from(*source), model, now);
+                self.replan_address(*source, protection, now);
+                self.replan_ports(*source, protection, now);
+                self.replan_blocks_at_systems(*source, protection, now);
+                self.replan_denial(IpNet::from(*source), protection, now);
                 for network in networks_from(*source) {
-                    self.replan_network_block(network, model, now);
+                    self.replan_network_block(network, protection, now);
                 }
             }
             DenylistEvent::AddressDenied(AddressDenied { network, .. }) => {
-                self.replan_addresses_within(*network, model, now);
-                self.replan_denial(*network, model, now);
-                self.replan_spared_sources(*network, model, now);
+                self.replan_addresses_within(*network, protection, now);
+                self.replan_denial(*network, protection, now);
+                self.replan_spared_sources(*network, protection, now);
             }
             DenylistEvent::AddressAllowed(AddressAllowed { network, .. }) => {
-                self.replan_allowance(*network, model, now);
+                self.replan_allowance(*network, protection, now);
             }
             DenylistEvent::AddressDelisted(AddressDelisted {
                 list,
                 network,
                 cause: _,
             }) => match list {
-                AddressList::Allow => self.replan_allowance(*network, model, now),
+                AddressList::Allow => self.replan_allowance(*network, protection, now),
                 AddressList::Deny => {
-                    self.replan_addresses_within(*network, model, now);
-                    self.replan_denial(*network, model, now);
-                    self.replan_spared_sources(*network, model, now);
+                    self.replan_addresses_within(*network, protection, now);
+                    self.replan_denial(*network, protection, now);
+                    self.replan_spared_sources(*network, protection, now);
                     let is_blockable =
                         networks_from(network.network()).any(|other| other == *network);
                     if is_blockable {
-                        self.replan_network_block(*network, model, now);
-                        self.replan_blocks_at_systems(network.network(), model, now);
+                        self.replan_network_block(*network, protection, now);
+                        self.replan_blocks_at_systems(network.network(), protection, now);
                         // Sensors count by /64, and report each source only once.
                         self.customers.forgotten.insert(network.network());
                     }
@@ -524,83 +535,113 @@ impl FirewallChange {
         }
     }
 
-    fn replan_address(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
+    fn replan_address(&mut self, address: IpAddr, protection: &Protection<'_>, now: Timestamp) {
         self.addresses
-            .insert(address, address_plan(model, address, now));
+            .insert(address, address_plan(protection, address, now));
         let single = IpNet::from(address);
-        if model.addresses.denied.has_entry(&single) {
-            self.replan_denial(single, model, now);
+        if protection.addresses.denied.has_entry(&single) {
+            self.replan_denial(single, protection, now);
         }
     }
 
-    fn replan_ports(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
+    fn replan_ports(&mut self, address: IpAddr, protection: &Protection<'_>, now: Timestamp) {
         self.port_blocks
-            .insert(address, port_plan(model, address, now));
+            .insert(address, port_plan(protection, address, now));
     }
 
-    fn replan_blocks_at_systems(&mut self, source: IpAddr, model: &Model, now: Timestamp) {
+    fn replan_blocks_at_systems(
+        &mut self,
+        source: IpAddr,
+        protection: &Protection<'_>,
+        now: Timestamp,
+    ) {
         self.at_systems
-            .insert(source, at_systems::of_source(model, source, now));
+            .insert(source, at_systems::of_source(protection, source, now));
     }
 
     /// Updates the addresses within a network, since a list entry overrides their blocks.
-    fn replan_addresses_within(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+    fn replan_addresses_within(
+        &mut self,
+        network: IpNet,
+        protection: &Protection<'_>,
+        now: Timestamp,
+    ) {
         // A sensor may have blocked a single address for a minute; that ends as well.
         let single = (network.prefix_len() == network.max_prefix_len()).then_some(network.addr());
-        for address in model
+        for address in protection
             .addresses
             .blocks
             .addresses_within(&network)
             .chain(single)
         {
-            self.replan_address(address, model, now);
-            self.replan_ports(address, model, now);
-            self.replan_blocks_at_systems(address, model, now);
+            self.replan_address(address, protection, now);
+            self.replan_ports(address, protection, now);
+            self.replan_blocks_at_systems(address, protection, now);
         }
     }
 
     /// Updates an allowed network, and the denials and blocks that it overrides.
-    fn replan_allowance(&mut self, network: IpNet, model: &Model, now: Timestamp) {
-        let is_listed = model.addresses.allowed.get(&network, now).is_some();
+    fn replan_allowance(&mut self, network: IpNet, protection: &Protection<'_>, now: Timestamp) {
+        let is_listed = protection.addresses.allowed.get(&network, now).is_some();
         self.allowed.insert(network, Membership::of(is_listed));
-        self.replan_addresses_within(network, model, now);
-        for (denied, _) in model.addresses.denied.within(&network, now) {
-            self.replan_denial(denied, model, now);
+        self.replan_addresses_within(network, protection, now);
+        for (denied, _) in protection.addresses.denied.within(&network, now) {
+            self.replan_denial(denied, protection, now);
         }
-        for blocked in model.addresses.blocks.networks_within(&network) {
-            self.replan_network_block(blocked, model, now);
+        for blocked in protection.addresses.blocks.networks_within(&network) {
+            self.replan_network_block(blocked, protection, now);
         }
     }
 
-    fn replan_denial(&mut self, network: IpNet, model: &Model, now: Timestamp) {
-        let denial = model.addresses.denied.get(&network, now);
-        let is_listed = denial.is_some_and(|denial| is_in_force(model, network, denial.by, now));
+    fn replan_denial(&mut self, network: IpNet, protection: &Protection<'_>, now: Timestamp) {
+        let denial = protection.addresses.denied.get(&network, now);
+        let is_listed =
+            denial.is_some_and(|denial| is_in_force(protection, network, denial.by, now));
         self.denied.insert(network, Membership::of(is_listed));
     }
 
     /// Updates the spared sources. The model has already applied the whole entry, so one pass over
     /// the sources covers all its events.
-    fn replan_spared_sources(&mut self, network: IpNet, model: &Model, now: Timestamp) {
-        if self.spared.is_none() && model.known_sources.within(network, now).next().is_some() {
-            self.spared = Some(spared_sources(model, now));
+    fn replan_spared_sources(
+        &mut self,
+        network: IpNet,
+        protection: &Protection<'_>,
+        now: Timestamp,
+    ) {
+        if self.spared.is_none()
+            && protection
+                .known_sources
+                .within(network, now)
+                .next()
+                .is_some()
+        {
+            self.spared = Some(spared_sources(protection, now));
         }
     }
 
-    fn replan_network_block(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+    fn replan_network_block(
+        &mut self,
+        network: IpNet,
+        protection: &Protection<'_>,
+        now: Timestamp,
+    ) {
         self.blocked_nets.insert(
             network,
-            Membership::of(is_network_blocked(model, &network, now)),
+            Membership::of(is_network_blocked(protection, &network, now)),
         );
     }
 }
 
 /// The wanted state of an address, ignoring the networks that contain it.
-fn address_plan(model: &Model, address: IpAddr, now: Timestamp) -> AddressPlan {
-    let strongest = model.addresses.blocks.strongest_of_address(address, now);
+fn address_plan(protection: &Protection<'_>, address: IpAddr, now: Timestamp) -> AddressPlan {
+    let strongest = protection
+        .addresses
+        .blocks
+        .strongest_of_address(address, now);
     // Only an administrator can cut a server off.
-    let strongest =
-        strongest.filter(|block| !(block.detail.is_dynamic && model.addresses.pairs.has(address)));
-    match (model.verdict(address, now), strongest) {
+    let strongest = strongest
+        .filter(|block| !(block.detail.is_dynamic && protection.addresses.pairs.has(address)));
+    match (protection.verdict(address, now), strongest) {
         (
             Verdict::NeverBlocked(_)
             | Verdict::Allowed { .. }
@@ -621,16 +662,20 @@ fn address_plan(model: &Model, address: IpAddr, now: Timestamp) -> AddressPlan {
 }
 
 /// The blocked ports of an address.
-fn port_plan(model: &Model, address: IpAddr, now: Timestamp) -> BTreeMap<u16, Timestamp> {
+fn port_plan(
+    protection: &Protection<'_>,
+    address: IpAddr,
+    now: Timestamp,
+) -> BTreeMap<u16, Timestamp> {
     let mut ports = BTreeMap::new();
-    for (port, block) in model.addresses.blocks.port_blocks(address, now) {
+    for (port, block) in protection.addresses.blocks.port_blocks(address, now) {
         let until: &mut Timestamp = ports.entry(port).or_default();
         *until = block.until.max(*until);
     }
-    if ports.is_empty() || model.addresses.pairs.has(address) {
+    if ports.is_empty() || protection.addresses.pairs.has(address) {
         return BTreeMap::new();
     }
-    match model.verdict(address, now) {
+    match protection.verdict(address, now) {
         Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. } => {
             BTreeMap::new()
         }
@@ -639,10 +684,10 @@ fn port_plan(model: &Model, address: IpAddr, now: Timestamp) -> BTreeMap<u16, Ti
 }
 
 /// Whether a network is blocked for a time, and no allowance contains it.
-fn is_network_blocked(model: &Model, network: &IpNet, now: Timestamp) -> bool {
-    let mut allowances = model.addresses.allowed.covering(network.addr(), now);
+fn is_network_blocked(protection: &Protection<'_>, network: &IpNet, now: Timestamp) -> bool {
+    let mut allowances = protection.addresses.allowed.covering(network.addr(), now);
     let is_allowed = allowances.any(|(allowed, _)| allowed.contains(network));
-    let mut blocks = model.addresses.blocks.blocks(network.addr()).iter();
+    let mut blocks = protection.addresses.blocks.blocks(network.addr()).iter();
     !is_allowed
         && blocks
             .any(|block| block.scope == Scope::Prefix(network.prefix_len()) && block.is_live(now))
@@ -650,21 +695,24 @@ fn is_network_blocked(model: &Model, network: &IpNet, now: Timestamp) -> bool {
 
 /// Whether a denial is in force. An automatic denial, which is always of a single address, is
 /// overridden by any allowlist entry, regardless of prefix length.
-fn is_in_force(model: &Model, network: IpNet, by: DeniedBy, now: Timestamp) -> bool {
+fn is_in_force(protection: &Protection<'_>, network: IpNet, by: DeniedBy, now: Timestamp) -> bool {
     match by {
         DeniedBy::Person => true,
-        DeniedBy::Threshold => model.addresses.allowance(network.addr(), now).is_none(),
+        DeniedBy::Threshold => protection
+            .addresses
+            .allowance(network.addr(), now)
+            .is_none(),
     }
 }
 
 /// The known sources that are inside a denied network and are not denied by an administrator's
 /// entry for their exact address.
-fn spared_sources(model: &Model, now: Timestamp) -> BTreeSet<IpAddr> {
+fn spared_sources(protection: &Protection<'_>, now: Timestamp) -> BTreeSet<IpAddr> {
     let is_in_denied_network = |source: &IpAddr| {
-        let denial = model.addresses.denial(*source, DeniedBy::Person, now);
+        let denial = protection.addresses.denial(*source, DeniedBy::Person, now);
         denial.is_some_and(|(network, _)| !names_one_address(&network))
     };
-    model
+    protection
         .known_sources
         .pairs(now)
         .map(|pair| pair.source)
@@ -672,8 +720,8 @@ fn spared_sources(model: &Model, now: Timestamp) -> BTreeSet<IpAddr> {
         .collect()
 }
 
-fn never_block(model: &Model) -> BTreeSet<IpNet> {
-    model.hosts.addresses().map(IpNet::from).collect()
+fn never_block(protection: &Protection<'_>) -> BTreeSet<IpNet> {
+    protection.hosts.addresses().map(IpNet::from).collect()
 }
 
 fn apply_list(list: &mut BTreeSet<IpNet>, changes: &BTreeMap<IpNet, Membership>) {

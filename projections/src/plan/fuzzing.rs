@@ -124,9 +124,9 @@ fn submit(model: &mut Model, body: CommandBody) -> bool {
 fn count_guarded(model: &Model) -> usize {
     let compute = model.compute();
     let specs = compute
-        .servers()
+        .inventory().servers()
         .map(|server| &server.profile)
-        .chain(compute.points().map(|point| &point.profile));
+        .chain(compute.inventory().points().map(|point| &point.profile));
     specs
         .inspect(|spec| {
             assert!(
@@ -203,7 +203,7 @@ pub fn site(bytes: &[u8]) -> usize {
             );
         }
     }
-    for server in Vec::from_iter(model.compute().points().map(|point| point.server)) {
+    for server in Vec::from_iter(model.compute().inventory().points().map(|point| point.server)) {
         submit(
             &mut model,
             CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver {
@@ -245,7 +245,7 @@ fn reports_for(model: &Model, request: SiteRequest) -> Vec<RemoteReport> {
         SiteRequest::Servers(reported) => {
             let parts = model
                 .compute()
-                .unrecorded_from_source(SOURCE, reported)
+                .sites().unrecorded_from_source(SOURCE, reported)
                 .into_iter();
             parts
                 .map(|part| RemoteReport::ServersReported {

@@ -7,7 +7,8 @@ use engine_protocol::{Inbound, Isolation, Reach, tunnel_address};
 use log_format::event::{NetworkRouting, ServerNetwork, TaskKind};
 use log_format::ids::HostId;
 
-use crate::decide::{Compute, SYSTEM, Server, Task};
+use crate::servers::Servers;
+use crate::decide::{SYSTEM, Server, Task};
 
 /// The addresses and ports at which the cluster's hosts listen.
 #[derive(Debug, Clone, Default)]
@@ -22,31 +23,31 @@ pub struct ClusterPorts {
 
 /// The isolation of one host's guests, without what [`super::inbound::inbound`] adds. Equal states
 /// give equal values.
-pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isolation {
-    let own_networks = compute
-        .networks()
-        .filter(|network| compute.is_cluster_internal(network) == Some(true));
+pub fn isolation(servers: Servers<'_>, host: HostId, cluster: ClusterPorts) -> Isolation {
+    let own_networks = servers
+        .networks().all()
+        .filter(|network| servers.networks().is_cluster_internal(network) == Some(true));
     let mut hosts = cluster.addresses;
     let mut peer_ports = cluster.peer_ports;
-    if compute
-        .networks()
-        .any(|network| compute.has_tunnel(network))
+    if servers
+        .networks().all()
+        .any(|network| servers.networks().has_tunnel(network))
     {
         peer_ports.insert(NetworkRouting::TUNNEL_PORT);
         hosts.extend(
-            compute
-                .engine_hosts()
+            servers
+                .inventory().engine_hosts()
                 .map(|host| IpAddr::from(tunnel_address(host))),
         );
     }
     hosts.extend(own_networks.map(|network| network.gateway));
-    let private_networks: Vec<&ServerNetwork> = compute
-        .networks()
+    let private_networks: Vec<&ServerNetwork> = servers
+        .networks().all()
         .filter(|network| network.customer != SYSTEM)
         .collect();
     let is_moving_here = |task: &&Task| matches!(&task.work, TaskKind::Move { to } | TaskKind::Takeover { to, .. } if to.host == host);
-    let incoming_servers: BTreeSet<_> = compute
-        .open_tasks()
+    let incoming_servers: BTreeSet<_> = servers
+        .inventory().open_tasks()
         .filter(is_moving_here)
         .filter_map(Task::server)
         .collect();
@@ -54,18 +55,18 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
         let customer = server.profile.customer.as_str();
         let open_networks = private_networks
             .iter()
-            .filter(|network| compute.is_open_to(network, customer));
+            .filter(|network| servers.networks().is_open_to(network, customer));
         let networks =
             (customer != SYSTEM).then(|| open_networks.map(|network| network.range).collect());
         Reach {
             server: server.id,
             networks,
-            console: compute.reaches_console(server),
+            console: servers.networks().reaches_console(server),
         }
     };
-    let servers = || {
-        compute
-            .servers()
+    let guests = || {
+        servers
+            .inventory().servers()
             .filter(|server| server.place.host == host || incoming_servers.contains(&server.id))
     };
     Isolation {
@@ -76,9 +77,9 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
             .iter()
             .map(|network| network.range)
             .collect(),
-        servers: servers().map(reach).collect(),
-        unplugged: servers()
-            .filter(|server| compute.is_suspended(server))
+        servers: guests().map(reach).collect(),
+        unplugged: guests()
+            .filter(|server| servers.customers().is_suspended(server))
             .map(|server| server.id)
             .collect(),
         inbound: Inbound::default(),

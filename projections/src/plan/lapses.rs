@@ -12,7 +12,8 @@ use log_format::event::{HostFault, TaskKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, OutageReason, Report, Server, Task};
+use crate::failover::Failover;
+use crate::decide::{OutageReason, Report, Server, Task};
 
 /// How long a lost uplink or a broken pool must persist before servers fail over. By then the other
 /// hosts have reported the fault too, if they share it.
@@ -47,9 +48,9 @@ impl Lapses {
 
     /// Records the lease policies in the committed state. Every host does so, since it may become
     /// the leader.
-    pub fn record_lease_policies(&mut self, compute: &Compute, now: Duration) {
+    pub fn record_lease_policies(&mut self, failover: Failover<'_>, now: Duration) {
         let first_seen = |host| {
-            let since = compute.leases_of(host).since;
+            let since = failover.inventory().leases_of(host).since;
             (
                 host,
                 self.policy_first_seen
@@ -59,12 +60,12 @@ impl Lapses {
                     .unwrap_or((since, now)),
             )
         };
-        self.policy_first_seen = compute.engine_hosts().map(first_seen).collect();
+        self.policy_first_seen = failover.inventory().engine_hosts().map(first_seen).collect();
     }
 
     /// The takeovers that need wait no longer, and the failovers that can begin. `compute` must be
     /// a committed state: a takeover that is only proposed stops no renewal.
-    pub fn due_reports(&self, compute: &Compute, leader: Leader) -> Vec<Report> {
+    pub fn due_reports(&self, failover: Failover<'_>, leader: Leader) -> Vec<Report> {
         let has_lapsed = |task: &&Task| {
             matches!(
                 task.work,
@@ -72,49 +73,49 @@ impl Lapses {
                     is_forced: false,
                     ..
                 }
-            ) && compute.may_proceed_at_lease_end(task)
+            ) && failover.may_proceed_at_lease_end(task)
                 && task
                     .server()
-                    .and_then(|id| compute.server(id))
+                    .and_then(|id| failover.inventory().server(id))
                     .is_some_and(|server| {
-                        !compute.needs_claims(server)
-                            && self.has_server_lease_ended(compute, server, leader)
+                        !failover.needs_claims(server)
+                            && self.has_server_lease_ended(failover, server, leader)
                     })
         };
-        let lapsed = compute
-            .open_tasks()
+        let lapsed = failover
+            .inventory().open_tasks()
             .filter(has_lapsed)
             .map(|task| Report::Lapsed(task.id));
         // A failover begins only once its wait is over, so a host that returns sooner keeps its
         // servers.
         let is_due = |server: &&Server| {
-            let has_waited = match compute.outage_of(server) {
+            let has_waited = match failover.networks().outage_of(server) {
                 Some((OutageReason::Host, _)) => {
-                    self.is_off_network(compute, server, leader)
-                        && compute
-                            .cold_start_wait_until(server.place.host)
+                    self.is_off_network(failover, server, leader)
+                        && failover
+                            .inventory().cold_start_wait_until(server.place.host)
                             .is_none_or(|end| end <= leader.log_now)
                 }
                 Some((OutageReason::Pool, since)) => leader.log_now.since(since) >= FAULT_SETTLES,
                 // When a switch or a router comes back, the hosts regain their uplinks one after
                 // the other.
                 Some((OutageReason::Uplink, since)) => {
-                    leader.log_now.since(since.max(compute.uplink_back_at())) >= FAULT_SETTLES
+                    leader.log_now.since(since.max(failover.uplink_back_at())) >= FAULT_SETTLES
                 }
                 None => false,
             };
             has_waited
                 && matches!(
-                    compute.failover_decision(server, leader.log_now),
+                    failover.failover_decision(server, leader.log_now),
                     Some(Ok(_))
                 )
         };
         let is_down = |host: &HostId| {
-            compute.down_since(*host).is_some() || compute.faults_of(*host).next().is_some()
+            failover.inventory().down_since(*host).is_some() || failover.inventory().faults_of(*host).next().is_some()
         };
-        let down = compute.engine_hosts().filter(is_down);
+        let down = failover.inventory().engine_hosts().filter(is_down);
         let failing = down
-            .flat_map(|host| compute.servers_by_priority(host))
+            .flat_map(|host| failover.inventory().servers_by_priority(host))
             .filter(is_due);
         lapsed
             .chain(failing.map(|server| Report::FailOver(server.id)))
@@ -123,22 +124,22 @@ impl Lapses {
 
     /// Whether a server is off the network. If its gateway may renew its lease, the server fails
     /// over only once it is silent. Its takeover then claims it.
-    fn is_off_network(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+    fn is_off_network(&self, failover: Failover<'_>, server: &Server, leader: Leader) -> bool {
         #[cfg(bug = "answering_server_fails_over")]
-        if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(server)
+        if log_format::planted::is_on("answering_server_fails_over") && failover.needs_claims(server)
         {
             return true;
         }
-        match compute.needs_claims(server) {
-            true => compute.unanswered_since(server.id).is_some(),
+        match failover.needs_claims(server) {
+            true => failover.unanswered_since(server.id).is_some(),
             false => {
-                self.has_server_lease_ended(compute, server, leader)
-                    || self.is_unplugged(compute, server, leader)
+                self.has_server_lease_ended(failover, server, leader)
+                    || self.is_unplugged(failover, server, leader)
             }
         }
     }
 
-    fn has_server_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+    fn has_server_lease_ended(&self, failover: Failover<'_>, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
         let elected_at = leader.since;
         #[cfg(bug = "new_leader_trusts_its_silence")]
@@ -158,31 +159,31 @@ impl Lapses {
         } else {
             renewed_at
         };
-        renewed_at + compute.wait_after_renewal(server) <= leader.now
-            && self.has_long_lease_ended(compute, server, leader)
+        renewed_at + failover.wait_after_renewal(server) <= leader.now
+            && self.has_long_lease_ended(failover, server, leader)
     }
 
-    fn has_long_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+    fn has_long_lease_ended(&self, failover: Failover<'_>, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
-        let wait = compute.wait_after_stop(server);
+        let wait = failover.wait_after_stop(server);
         let seen = self
             .policy_first_seen
             .get(&host)
-            .filter(|seen| seen.0 == compute.leases_of(host).since);
+            .filter(|seen| seen.0 == failover.inventory().leases_of(host).since);
         wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)
     }
 
     /// Whether a server is probably off the network because its host has stalled or its engine
     /// service is down. That is not certain, so the takeover waits for the lease once more.
-    fn is_unplugged(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+    fn is_unplugged(&self, failover: Failover<'_>, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
         let has_passed = |wait, since| wait <= leader.log_now.since(since);
-        compute.host(host).is_some_and(|known| {
+        failover.inventory().host(host).is_some_and(|known| {
             let lease = Duration::from_secs(known.lease_seconds.into());
-            (!known.is_answering && has_passed(compute.wait_after_renewal(server), known.failed_at))
-                || compute
-                    .fault_since(host, &HostFault::Stalled)
+            (!known.is_answering && has_passed(failover.wait_after_renewal(server), known.failed_at))
+                || failover
+                    .inventory().fault_since(host, &HostFault::Stalled)
                     .is_some_and(|since| has_passed(lease, since))
-        }) && !compute.is_away(server.place.host)
+        }) && !failover.inventory().is_away(server.place.host)
     }
 }

@@ -25,8 +25,9 @@ use log_format::time::Timestamp;
 use self::grants::{ConfirmedReleases, Lists};
 pub use self::promises::Promised;
 pub(super) use self::promises::Promises;
-use super::reconciler::Effect;
-use crate::decide::{Compute, FencingReport, HostLeases, Report};
+use crate::failover::Failover;
+use super::effects::Effect;
+use crate::decide::{FencingReport, HostLeases, Report};
 
 /// How often leases are renewed. Several renewals may fail before the shortest lease ends, so a
 /// short outage unplugs no server.
@@ -43,7 +44,7 @@ const LAST_GRANTS: (u8, Duration) = (20, Duration::from_millis(500));
 #[derive(Debug, Clone, Copy)]
 pub struct HostContext<'a> {
     /// The host's state of the log, which is never older than in an earlier call.
-    pub compute: &'a Compute,
+    pub failover: Failover<'a>,
     /// The length of lease that the host wants, in seconds; 0 for none.
     pub lease_seconds: u32,
     pub now: Duration,
@@ -246,7 +247,7 @@ impl Leases {
         {
             return;
         }
-        let since = context.compute.leases_of(self.host).since;
+        let since = context.failover.inventory().leases_of(self.host).since;
         let is_urgent = self
             .last_attempt
             .is_none_or(|(began, seen)| Some(began) < self.renewal_wanted_since || seen != since);
@@ -265,8 +266,8 @@ impl Leases {
 
     /// Whether a renewal would change anything. An idle host thus sends the cluster no requests.
     fn is_renewal_needed(&self, context: HostContext<'_>) -> bool {
-        let known = context.compute.leases_of(self.host);
-        let is_policy_outdated = !self.owns_policy(context.compute)
+        let known = context.failover.inventory().leases_of(self.host);
+        let is_policy_outdated = !self.owns_policy(context.failover)
             || (known.policy.absence, known.policy.seconds) != (None, self.lease_seconds(context));
         let has_leases = || {
             let lists = self.grant_lists(context);
@@ -274,26 +275,26 @@ impl Leases {
                 || !lists.staged.is_empty()
                 || !lists.renewed.is_empty()
                 || (context
-                    .compute
-                    .servers()
+                    .failover
+                    .inventory().servers()
                     .any(|server| server.place.host == self.host)
                     && !self.releases.already_cover(&lists))
         };
         self.renewal_wanted_since.is_some()
             || self.leaving.is_some()
-            || (self.has_policy(context.compute) && is_policy_outdated)
+            || (self.has_policy(context.failover) && is_policy_outdated)
             || has_leases()
     }
 
-    fn has_policy(&self, compute: &Compute) -> bool {
-        compute.host(self.host).is_some()
+    fn has_policy(&self, failover: Failover<'_>) -> bool {
+        failover.inventory().host(self.host).is_some()
     }
 
     /// Whether no report of an earlier process can change the lease policy any more. A late report
     /// that the machine shuts down would let a takeover skip its wait.
-    fn owns_policy(&self, compute: &Compute) -> bool {
+    fn owns_policy(&self, failover: Failover<'_>) -> bool {
         self.inherited_policy_since
-            .is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
+            .is_some_and(|inherited| inherited != failover.inventory().leases_of(self.host).since)
     }
 
     /// The length of a lease, in seconds. A host holds leases from the moment it wants them until
@@ -301,8 +302,8 @@ impl Leases {
     fn lease_seconds(&self, context: HostContext<'_>) -> u32 {
         match (
             context
-                .compute
-                .host(self.host)
+                .failover
+                .inventory().host(self.host)
                 .map_or(0, |known| known.lease_seconds),
             context.lease_seconds,
         ) {
@@ -313,7 +314,7 @@ impl Leases {
 
     fn grant_lists(&self, context: HostContext<'_>) -> Lists {
         Lists::of(
-            context.compute,
+            context.failover,
             self.host,
             self.lease_seconds(context),
             &self.spent_waivers,
@@ -334,12 +335,12 @@ impl Leases {
         if !is_confirmed {
             return self.continue_without_majority(context, asked_at, effects);
         }
-        let known = context.compute.leases_of(self.host);
+        let known = context.failover.inventory().leases_of(self.host);
         if self.inherited_policy_since.is_none() {
             self.inherited_policy_since = Some(known.since);
             let servers = context
-                .compute
-                .servers()
+                .failover
+                .inventory().servers()
                 .filter(|server| server.place.host == self.host);
             self.spent_waivers = servers
                 .filter_map(|server| Some((server.id, server.waived_at?)))
@@ -347,8 +348,8 @@ impl Leases {
         }
         self.spent_waivers.retain(|id, spent| {
             context
-                .compute
-                .server(*id)
+                .failover
+                .inventory().server(*id)
                 .is_some_and(|server| server.waived_at == Some(*spent))
         });
         self.report_absence(context, effects);
@@ -366,12 +367,12 @@ impl Leases {
     /// Takes the lease policy over from an earlier process, or reports to the cluster that this one
     /// stops.
     fn report_absence(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
-        let HostLeases { policy, since } = context.compute.leases_of(self.host);
+        let HostLeases { policy, since } = context.failover.inventory().leases_of(self.host);
         let seconds = self.lease_seconds(context);
-        if !self.has_policy(context.compute) {
+        if !self.has_policy(context.failover) {
             return;
         }
-        let is_inherited = !self.owns_policy(context.compute);
+        let is_inherited = !self.owns_policy(context.failover);
         let absence = match &mut self.leaving {
             Some(leaving) if !is_inherited => {
                 // An older engine service could let a late request bring the long lease back.
@@ -399,7 +400,7 @@ impl Leases {
     }
 
     fn renew(&mut self, context: HostContext<'_>, asked_at: Duration, effects: &mut Vec<Effect>) {
-        let known = context.compute.leases_of(self.host);
+        let known = context.failover.inventory().leases_of(self.host);
         let seconds = self.lease_seconds(context);
         let mut lists = self.grant_lists(context);
         let promised = if known.policy.seconds == 0 {
@@ -453,10 +454,10 @@ impl Leases {
                 false => leaving.failed_attempts.saturating_add(1),
             };
         }
-        let policy = context.compute.leases_of(self.host).policy;
-        let asked = promises::standbys_to_ask(context.compute, &lists.renewed);
+        let policy = context.failover.inventory().leases_of(self.host).policy;
+        let asked = promises::standbys_to_ask(context.failover, &lists.renewed);
         let may_ask =
-            self.owns_policy(context.compute) && self.leaving.is_none() && policy.absence.is_none();
+            self.owns_policy(context.failover) && self.leaving.is_none() && policy.absence.is_none();
         let seconds = self.lease_seconds(context).min(policy.seconds);
         if may_ask && policy.unplugs && !asked.is_empty() {
             self.phase = Phase::Asking(context.now, seconds);
@@ -492,7 +493,7 @@ impl Leases {
             waived: released,
             ..
         } = self.grant_lists(context);
-        renewed.retain(|(id, _)| promises::is_promised(context.compute, self.host, *id, promised));
+        renewed.retain(|(id, _)| promises::is_promised(context.failover, self.host, *id, promised));
         let has_changes = !renewed.is_empty() || !released.is_empty();
         if self.inherited_policy_since.is_some()
             && has_changes
@@ -513,7 +514,7 @@ impl Leases {
     /// Takes the long lease once the log has this process's own report of its stop. The lease
     /// counts from before that report, so it ends before any other host's wait for it is over.
     fn finish_leaving(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
-        let known = context.compute.leases_of(self.host);
+        let known = context.failover.inventory().leases_of(self.host);
         let lists = || self.grant_lists(context);
         let Some(leaving) = &self.leaving else {
             return false;
@@ -534,7 +535,7 @@ impl Leases {
                 self.send_grant(context, grant, Purpose::Last, effects);
             }
             (None, _)
-                if self.has_policy(context.compute)
+                if self.has_policy(context.failover)
                     && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE =>
             {
                 return false;
@@ -611,8 +612,7 @@ impl Leases {
                 // A kernel that cannot unplug a server does not support the gateway fence either.
                 let is_arming = |id| {
                     context
-                        .compute
-                        .fence_of(id)
+                        .failover.fence_of(id)
                         .is_some_and(|fence| fence.stage == FenceStage::Arming)
                 };
                 staged.retain(|(id, _)| self.unplugs == Some(true) || !is_arming(*id));
@@ -632,7 +632,7 @@ impl Leases {
                     absence: None,
                 };
                 let owns_policy = self.inherited_policy_since != Some(known.since);
-                if self.has_policy(context.compute)
+                if self.has_policy(context.failover)
                     && owns_policy
                     && policy != known.policy
                     && self.leaving.is_none()
@@ -644,7 +644,7 @@ impl Leases {
                 }
                 // No server may start on a promise that an earlier process could still replace, or
                 // that this kernel does not keep.
-                if !self.has_policy(context.compute)
+                if !self.has_policy(context.failover)
                     || (owns_policy && (policy.unplugs || !known.policy.unplugs))
                 {
                     self.record_outcome(asked_at, Ok(()));

@@ -8,13 +8,14 @@ use log_format::event::{
 use log_format::ids::{ClusterId, Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, FoundRecoveryPoint, SYSTEM, Server, Task};
+use crate::servers::Servers;
+use crate::decide::{FoundRecoveryPoint, SYSTEM, Server, Task};
 
 /// Writes the manifests of one cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct Manifests<'a> {
     /// The cluster's servers and networks.
-    pub compute: &'a Compute,
+    pub servers: Servers<'a>,
     pub cluster: ClusterId,
 }
 
@@ -34,8 +35,8 @@ impl Manifests<'_> {
                 None
             },
             answers_sip: self
-                .compute
-                .facts(point)
+                .servers
+                .copies().facts(point)
                 .is_some_and(|facts| facts.answered_sip),
             ..self.of_spec(point.server, &point.profile, point.taken_at)
         }
@@ -43,7 +44,7 @@ impl Manifests<'_> {
 
     /// The manifest of the snapshot that a task has taken and is copying.
     pub fn of_copy(self, task: &Task) -> Option<Manifest> {
-        let server = self.compute.server(task.server()?)?;
+        let server = self.servers.inventory().server(task.server()?)?;
         let snapshot_result = task.result_of(Step::Snapshot)?;
         Some(Manifest {
             point: Some(task.point()),
@@ -68,11 +69,11 @@ impl Manifests<'_> {
 
     /// The manifests of the volumes on a host, each with its pool and its server's epoch.
     pub fn of_volumes_on(self, host: HostId) -> impl Iterator<Item = (String, Epoch, Manifest)> {
-        let servers = self
-            .compute
-            .servers()
+        let described = self
+            .servers
+            .inventory().servers()
             .filter(move |server| server.place.host == host);
-        servers.map(move |server| {
+        described.map(move |server| {
             (
                 server.place.pool.clone(),
                 server.epoch,
@@ -84,7 +85,7 @@ impl Manifests<'_> {
     /// The manifests of the copies that are being transferred to a host, each with its pool. A copy
     /// thus has its manifest before it counts as complete.
     pub fn of_copies_to(self, host: HostId) -> impl Iterator<Item = (String, Manifest)> {
-        self.compute.open_tasks().filter_map(move |task| {
+        self.servers.inventory().open_tasks().filter_map(move |task| {
             let TaskKind::Copy { to, .. } = &task.work else {
                 return None;
             };
@@ -96,8 +97,8 @@ impl Manifests<'_> {
     fn of_spec(self, id: ServerId, spec: &ServerSpec, taken_at: Timestamp) -> Manifest {
         let address = |nic_address: &NicAddress| {
             let network = self
-                .compute
-                .network(&nic_address.network)
+                .servers
+                .networks().network(&nic_address.network)
                 .filter(|network| network.range.contains(&nic_address.address));
             let with_prefix = network.and_then(|network| {
                 IpNet::new(nic_address.address, network.range.prefix_len()).ok()

@@ -8,7 +8,12 @@
 //! decides when they run. `leases` and `watch` plan the fencing. A *leftover* is a volume or
 //! snapshot that is marked for removal.
 
+pub mod actions;
 pub mod alone;
+pub mod effects;
+pub mod run_config;
+pub mod steps;
+pub mod transfers;
 mod batches;
 mod boot;
 pub mod checks;

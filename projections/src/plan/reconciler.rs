@@ -9,14 +9,14 @@ use engine_protocol::{EngineRequest, Running};
 use log_format::event::{Condition, LeaseAbsence, Problem, ProblemCode, Step};
 use log_format::ids::{HostId, ServerId};
 
+use crate::decide::Report;
+use crate::tasks::Tasks;
 use super::batches::{Batches, LONGEST_WAIT};
 use super::boot::Boot;
-use super::leases::{HostContext, Leases, Promised, Promises};
-use super::servers::{
-    Action, ActionKey, PlannedAction, actions_after_removal, is_still_wanted, may_start,
-    planned_actions,
-};
-use crate::decide::Report;
+use super::effects::Effect;
+use super::leases::{HostContext, Leases, Promises};
+use super::actions::{Action, ActionKey, PlannedAction};
+use super::servers::{actions_after_removal, is_still_wanted, may_start, planned_actions};
 
 /// How often the engine service is asked which servers run, while nothing suggests a change.
 const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -32,28 +32,6 @@ const MAX_ACTIONS_PER_KIND: usize = 16;
 /// The maximum number of routine copies at once. No user's request waits for them, and the servers
 /// need the disk.
 const MAX_ROUTINES: usize = 3;
-
-/// What the reconciler asks the runtime or the simulator to do.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Effect {
-    /// Ask the engine service which servers run, and call [`Reconciler::on_observed`].
-    Observe,
-    /// Carry an action out, submit its report, and call [`Reconciler::on_action_ended`].
-    Run(Box<PlannedAction>),
-    /// Give up an action that runs.
-    Abort(ActionKey),
-    /// Have a majority confirm the host's state, and call [`Leases::confirmed`].
-    Confirm,
-    /// Send this request to the engine service, and call [`Leases::granted`].
-    Lease(EngineRequest),
-    /// Submit a report once.
-    Report(Report),
-    /// Ask the site with this name which servers it runs, and call [`Reconciler::on_site_answer`].
-    AskSite(String),
-    /// Ask these hosts to call [`Reconciler::promise`] with this number of seconds, and call
-    /// [`Leases::promised`].
-    AskStandbys(u32, Promised),
-}
 
 /// The progress of one planned action.
 ///
@@ -123,7 +101,7 @@ impl Reconciler {
     /// Does what is due. Call it when the state has changed, after each result, and at
     /// [`Self::next_time`].
     pub fn advance(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
-        if !self.is_stopping && context.compute.host(self.host).is_some() {
+        if !self.is_stopping && context.failover.inventory().host(self.host).is_some() {
             self.boot.ask_sites(context, effects);
             self.observe_if_due(context, effects);
             self.advance_actions(context, effects);
@@ -224,7 +202,7 @@ impl Reconciler {
             .values()
             .any(|(_, stage)| matches!(stage, Stage::Ended(_)));
         let is_fresh = |(revision, asked_at)| {
-            revision == context.compute.revision() && context.now < asked_at + OBSERVE_INTERVAL
+            revision == context.failover.inventory().revision() && context.now < asked_at + OBSERVE_INTERVAL
         };
         if self.is_observing || (self.observed.is_some_and(is_fresh) && !has_ended) {
             return;
@@ -235,10 +213,10 @@ impl Reconciler {
             }
         }
         if let Some((asked_at, wanted)) = self.plan_from_last_answer(context) {
-            self.observed = Some((context.compute.revision(), asked_at));
+            self.observed = Some((context.failover.inventory().revision(), asked_at));
             return self.adopt_plan(context, wanted, effects);
         }
-        self.observed = Some((context.compute.revision(), context.now));
+        self.observed = Some((context.failover.inventory().revision(), context.now));
         self.is_observing = true;
         effects.push(Effect::Observe);
     }
@@ -283,8 +261,8 @@ impl Reconciler {
 
     fn plan(&self, context: HostContext<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
         let mut planned = match self.boot.is_removed {
-            true => actions_after_removal(context.compute, running),
-            false => planned_actions(context.compute, self.host, running),
+            true => actions_after_removal(Tasks::new(context.failover), running),
+            false => planned_actions(Tasks::new(context.failover), self.host, running),
         };
         planned.retain(|planned| !self.copies_last_writes || is_part_of_copy(&planned.action));
         planned
@@ -384,9 +362,9 @@ impl Reconciler {
             };
             if let ActionKey::Step(task, Step::MakeVolume, _) = planned.name
                 && let Some(until) = context
-                    .compute
-                    .task(task)
-                    .and_then(|task| self.promises.binding_until(context.compute, task))
+                    .failover
+                    .inventory().task(task)
+                    .and_then(|task| self.promises.binding_until(context.failover, task))
                 && context.now < until
             {
                 *stage = Stage::Waits(until);
@@ -407,7 +385,7 @@ impl Reconciler {
             };
             let Some(renewal) = renewal else { continue };
             let is_wanted =
-                !planned.is_start || is_still_wanted(context.compute, self.host, planned);
+                !planned.is_start || is_still_wanted(Tasks::new(context.failover), self.host, planned);
             let action = if is_wanted {
                 action_after_renewal(planned, renewal, context, is_alone)
             } else {
@@ -510,14 +488,14 @@ fn action_after_renewal(
         }
         (Action::StartLeased(start @ EngineRequest::Start(epoch_token, _)), renewal) => {
             let needs_no_lease = context
-                .compute
-                .server(epoch_token.server)
+                .failover
+                .inventory().server(epoch_token.server)
                 .is_some_and(|server| {
-                    !context.compute.has_lease(server)
-                        || (planned.is_start && !context.compute.is_leased(server))
+                    !context.failover.has_lease(server)
+                        || (planned.is_start && !context.failover.is_leased(server))
                 });
             let may_run = renewal.is_ok() || (is_alone && needs_no_lease);
-            (may_run && may_start(context.compute, start)).then(|| planned.action.clone())
+            (may_run && may_start(Tasks::new(context.failover), start)).then(|| planned.action.clone())
         }
         (Action::Both(EngineRequest::Stop(epoch_token, _), second), Err(_)) => Some(Action::Both(
             EngineRequest::Stop(*epoch_token, 0),

@@ -4,9 +4,10 @@ use engine_protocol::{Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Destination, Step, StoreKind, TaskKind};
 use log_format::ids::RecoveryPointId;
 
+use crate::servers::Servers;
 use super::manifests::Manifests;
-use super::servers::{epoch_token, restore_test_epoch_token};
-use crate::decide::{Compute, Task};
+use super::actions::{epoch_token, restore_test_epoch_token};
+use crate::decide::{Task};
 
 /// The work of one step outside the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +38,7 @@ pub enum RemoteStep {
 
 /// The work of a task's current step; `None` if that needs neither a repository nor a site.
 pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> {
-    let compute = manifests.compute;
+    let servers = manifests.servers;
     let step = task.step()?;
     if let Some(dataset) = &task.repository {
         return repository_request(manifests, task)
@@ -47,19 +48,19 @@ pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> 
     if step == Step::SendToSite {
         let run = task
             .run()
-            .and_then(|run| compute.run(run))
+            .and_then(|run| servers.copies().run(run))
             .map(|(_, run)| &run.settings.0);
         let Some(Destination::Site(_, keep)) = run else {
             return None;
         };
-        let base = compute
-            .last_sent_to(&site, task.server()?)
+        let base = servers
+            .sites().last_sent_to(&site, task.server()?)
             .filter(|base| base.place == task.at);
         return Some(RemoteStep::Send {
-            transfer: transfer_request_for(compute, task, task.point(), base.map(|base| base.id))?,
+            transfer: transfer_request_for(servers, task, task.point(), base.map(|base| base.id))?,
             manifest: Box::new(manifests.of_copy(task)?),
-            store: compute
-                .pool(&task.at)?
+            store: servers
+                .inventory().pool(&task.at)?
                 .kind
                 .snapshot_store(task.profile.as_ref()?.engine),
             keep: *keep,
@@ -74,7 +75,7 @@ pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> 
     };
     let transfer = TransferRequest {
         is_return: true,
-        ..transfer_request_for(compute, task, point, None)?
+        ..transfer_request_for(servers, task, point, None)?
     };
     (is_last || step == Step::Fetch).then_some(RemoteStep::Fetch {
         site,
@@ -92,14 +93,14 @@ const fn limit_of(task: &Task) -> Option<u32> {
 }
 
 fn transfer_request_for(
-    compute: &Compute,
+    servers: Servers<'_>,
     task: &Task,
     point: RecoveryPointId,
     base: Option<RecoveryPointId>,
 ) -> Option<TransferRequest> {
     Some(TransferRequest {
         task: task.id,
-        epoch_token: epoch_token(compute, task.server()?)?,
+        epoch_token: epoch_token(servers.inventory(), task.server()?)?,
         point,
         from_pool: task.at.pool.clone(),
         to_host: task.at.host,
@@ -111,16 +112,16 @@ fn transfer_request_for(
 }
 
 fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<RepositoryRequest> {
-    let compute = manifests.compute;
+    let servers = manifests.servers;
     let step = task.step()?;
     let pool = task.at.pool.clone();
     if step == Step::Tidy {
-        let state = compute.repository(task.repository.as_ref()?)?;
+        let state = servers.copies().repository(task.repository.as_ref()?)?;
         let expired = state.expired.keys().copied().collect();
         Some(RepositoryRequest::Tidy {
             expired,
             may_create: !state.is_open,
-            maintenance: compute.maintenance_of(state),
+            maintenance: servers.copies().maintenance_of(state),
         })
     } else if step == Step::Upload {
         let manifest = Box::new(manifests.of_copy(task)?);
@@ -138,7 +139,7 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
         })
     } else if step == Step::ReplaceVolume {
         Some(RepositoryRequest::Replace {
-            epoch_token: epoch_token(compute, task.server()?)?,
+            epoch_token: epoch_token(servers.inventory(), task.server()?)?,
             pool,
             point: task.source_point()?,
         })
@@ -147,7 +148,7 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
         let epoch_token = if is_restore_test {
             restore_test_epoch_token(task)
         } else {
-            epoch_token(compute, task.server()?)?
+            epoch_token(servers.inventory(), task.server()?)?
         };
         if step != Step::MakeVolume {
             return None;
@@ -157,7 +158,7 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
             epoch_token,
             pool,
             point,
-            has_new_owner: compute.restores_for_new_owner(task),
+            has_new_owner: servers.networks().restores_for_new_owner(task),
         })
     }
 }

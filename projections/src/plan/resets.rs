@@ -3,8 +3,9 @@
 use engine_protocol::{EngineRequest, HiddenResets};
 use log_format::event::TaskKind;
 
-use super::servers::{ActionKey, PlannedAction};
-use crate::decide::{Compute, Server};
+use crate::servers::Servers;
+use super::actions::{ActionKey, PlannedAction};
+use crate::decide::{Server};
 
 /// How much longer than its grace period a stop may take.
 const KILL_SECONDS: u32 = 15;
@@ -12,13 +13,13 @@ const KILL_SECONDS: u32 = 15;
 /// The request that precedes a start, or a stop after which the server may run again. `ports`
 /// gives a server's ports with connections, the busiest first.
 pub fn request_before(
-    compute: &Compute,
+    servers: Servers<'_>,
     planned: &PlannedAction,
     engine_request: &EngineRequest,
     ports: impl FnOnce(&Server) -> Vec<u16>,
 ) -> Option<EngineRequest> {
     let task = if let ActionKey::Step(task, ..) = planned.name {
-        compute.task(task)
+        servers.inventory().task(task)
     } else {
         None
     };
@@ -32,17 +33,16 @@ pub fn request_before(
     };
     // The phones of a server that a site runs should notice at once, since nothing wakes them
     // there.
-    let server = compute
-        .server(epoch_token.server)
-        .filter(|server| compute.taken_over_by(server.id).is_none())?;
+    let server = servers
+        .inventory().server(epoch_token.server)
+        .filter(|server| servers.sites().taken_over_by(server.id).is_none())?;
     let ports = ports(server);
     if let Some(grace) = grace {
-        compute
-            .is_telephone_system(server)
+        servers.is_telephone_system(server)
             .then(|| hide_resets_request(server, ports, grace.saturating_add(KILL_SECONDS)))
     } else {
         let boot_seconds = u32::try_from(server.boot_limit().as_secs()).unwrap_or(u32::MAX);
-        hides_boot(compute, server, !ports.is_empty())
+        hides_boot(servers, server, !ports.is_empty())
             .then(|| hide_resets_request(server, Vec::new(), boot_seconds))
     }
 }
@@ -50,8 +50,8 @@ pub fn request_before(
 /// Whether phones may have open connections to a server that boots. The connections of a restored
 /// server were made to another server, so its host does not know them, nor that the server speaks
 /// SIP.
-pub fn hides_boot(compute: &Compute, server: &Server, has_connections: bool) -> bool {
-    has_connections || server.is_restored() || compute.is_telephone_system(server)
+pub fn hides_boot(servers: Servers<'_>, server: &Server, has_connections: bool) -> bool {
+    has_connections || server.is_restored() || servers.is_telephone_system(server)
 }
 
 /// The request that stops hiding resets once the server answers.

@@ -11,7 +11,8 @@ use ipnet::IpNet;
 use log_format::event::{Encrypt, Feature, Forwards, HostFault, ServerNetwork};
 use log_format::ids::HostId;
 
-use crate::decide::{Compute, Holder, Report, Server};
+use crate::networks::Networks;
+use crate::decide::{Holder, Report, Server};
 
 /// The ranges that the internet does not route: private ones, those of carriers' NAT, of one link
 /// or machine, and those for documentation and benchmarks.
@@ -36,28 +37,27 @@ const UNROUTED: [&str; 16] = [
 
 /// The routing of one host. `peers` has the hosts' addresses in the cluster.
 pub fn routing(
-    compute: &Compute,
+    networks: Networks<'_>,
     host: HostId,
     host_name: String,
     mut peers: Vec<(HostId, IpAddr)>,
 ) -> Routing {
-    peers.retain(|(peer, _)| compute.host(*peer).is_some() && !compute.is_removed(*peer));
+    peers.retain(|(peer, _)| networks.inventory().host(*peer).is_some() && !networks.inventory().is_removed(*peer));
     let tunnelled = Vec::from_iter(
-        compute
-            .networks()
-            .filter(|network| compute.has_tunnel(network)),
+        networks.all()
+            .filter(|network| networks.has_tunnel(network)),
     );
     let hosts = if tunnelled.is_empty() {
         BTreeMap::new()
     } else {
         BTreeMap::from_iter(
-            compute
-                .servers_with_address()
+            networks
+                .inventory().servers_with_address()
                 .map(|(address, server)| (address, server.place.host)),
         )
     };
     let network = |network: &ServerNetwork| {
-        let routing = compute.routing_of(network);
+        let routing = networks.routing_of(network);
         let range = network.range;
         let servers = hosts
             .range(range.network()..=range.broadcast())
@@ -72,10 +72,9 @@ pub fn routing(
         }
     };
     let forwarded = |(server, forwards): (&Server, &Forwards)| {
-        let holder = compute
-            .forwarding_host(forwards)
+        let holder = networks.forwarding_host(forwards)
             .filter(|holder| [*holder, server.place.host].contains(&host))?;
-        let (_, address) = compute.inside_address(server)?;
+        let (_, address) = networks.inside_address(server)?;
         Some(ForwardedServer {
             address,
             outside: forwards.outside.clone(),
@@ -83,25 +82,23 @@ pub fn routing(
             is_at_host: forwards.host.is_some(),
         })
     };
-    let with_nat = compute
-        .networks()
-        .filter(|network| compute.services_of(network).has_nat);
+    let with_nat = networks.all()
+        .filter(|network| networks.services_of(network).has_nat);
     let hooks = BTreeSet::from_iter(
-        compute
-            .networks()
-            .filter_map(|network| compute.routing_of(network).on_move),
+        networks.all()
+            .filter_map(|network| networks.routing_of(network).on_move),
     );
     Routing {
         host,
         host_name,
-        encryption: encryption_plan(compute, host, &peers),
+        encryption: encryption_plan(networks, host, &peers),
         peers,
         networks: tunnelled.into_iter().map(network).collect(),
         masqueraded: with_nat.map(|network| network.range).collect(),
-        forwarded: compute.forwards().filter_map(forwarded).collect(),
-        claims: claims(compute, host),
+        forwarded: networks.inventory().forwards().filter_map(forwarded).collect(),
+        claims: claims(networks, host),
         hooks: hooks.into_iter().collect(),
-        failing_hosts: compute.others_with_failing_hooks(host),
+        failing_hosts: networks.others_with_failing_hooks(host),
     }
 }
 
@@ -115,31 +112,30 @@ fn is_public(address: IpAddr) -> bool {
 /// The plan for encrypting tunnels. It is made before any network needs a tunnel, so that the log
 /// knows what a host lacks.
 fn encryption_plan(
-    compute: &Compute,
+    networks: Networks<'_>,
     host: HostId,
     hosts: &[(HostId, IpAddr)],
 ) -> Option<Encryption> {
-    if !compute.has(Feature::EncryptedTunnels) {
+    if !networks.inventory().has(Feature::EncryptedTunnels) {
         return None;
     }
     let is_here_public = hosts
         .iter()
         .any(|(other, address)| *other == host && is_public(*address));
-    let is_wanted = |address: IpAddr| match compute.encryption_mode() {
+    let is_wanted = |address: IpAddr| match networks.encryption_mode() {
         Encrypt::Public => is_here_public || is_public(address),
         Encrypt::Always => true,
         Encrypt::Never => false,
     };
     let peer = |other: HostId| {
-        let key_slot = compute.key_slot_between(other, host);
+        let key_slot = networks.key_slot_between(other, host);
         EncryptedPeer {
             host: other,
-            keys: compute
-                .encryption_of(other)
+            keys: networks.encryption_of(other)
                 .map(|seen| seen.keys.clone())
                 .unwrap_or_default(),
             key_slot,
-            refuses_clear: key_slot.is_some() && compute.key_slot_between(host, other).is_some(),
+            refuses_clear: key_slot.is_some() && networks.key_slot_between(host, other).is_some(),
         }
     };
     let wanted = hosts
@@ -147,29 +143,27 @@ fn encryption_plan(
         .filter(|(other, address)| *other != host && is_wanted(*address));
     let peers = Vec::from_iter(wanted.map(|(other, _)| peer(*other)));
     (!peers.is_empty()).then(|| Encryption {
-        generation: compute.key_generation(),
+        generation: networks.key_generation(),
         peers,
     })
 }
 
 /// The addresses that should lead to a host, by the priority of their servers.
-pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
+pub fn claims(networks: Networks<'_>, host: HostId) -> Vec<Claim> {
     let claim = |(address, holder): (IpAddr, &Holder)| {
-        let server = compute.server(holder.server)?;
-        let network = compute.network_with(address)?;
-        let forwarded_servers = compute
-            .servers_behind(address)
+        let server = networks.inventory().server(holder.server)?;
+        let network = networks.network_with(address)?;
+        let forwarded_servers = networks.servers_behind(address)
             .filter(|other| other.place.host == host);
         let server_network = if server.profile.has_address(address) {
             network
         } else {
-            compute
-                .servers_behind(address)
+            networks.servers_behind(address)
                 .filter(|other_server| other_server.place.host == host)
-                .find_map(|other_server| compute.inside_address(other_server))?
+                .find_map(|other_server| networks.inside_address(other_server))?
                 .0
         };
-        let routing = compute.routing_of(network);
+        let routing = networks.routing_of(network);
         Some(Claim {
             address,
             servers: server
@@ -191,20 +185,19 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
         })
     };
     let mut claims = Vec::from_iter(
-        compute
-            .holders()
+        networks.holders()
             .filter(|(_, holder)| holder.host == host)
             .filter_map(claim),
     );
-    let priority = |id: &_| compute.server(*id).map(|server| server.profile.priority());
+    let priority = |id: &_| networks.inventory().server(*id).map(|server| server.profile.priority());
     claims.sort_by_cached_key(|claim| Reverse(claim.servers.iter().filter_map(priority).max()));
     claims
 }
 
 /// The reports about what a host's engine service has seen and the log does not record yet.
-pub fn unrecorded_reports(compute: &Compute, host: HostId, observed: RoutingReport) -> Vec<Report> {
+pub fn unrecorded_reports(networks: Networks<'_>, host: HostId, observed: RoutingReport) -> Vec<Report> {
     let lacks_route = |network: &&ServerNetwork| {
-        let routing = compute.routing_of(network);
+        let routing = networks.routing_of(network);
         routing
             .on_move
             .map_or(routing.is_routed && !observed.has_bgp, |hook| {
@@ -214,8 +207,7 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, observed: RoutingRepo
     let mut current_faults =
         BTreeSet::from_iter(observed.silent.iter().copied().map(HostFault::Tunnel));
     current_faults.extend(
-        compute
-            .networks()
+        networks.all()
             .filter(lacks_route)
             .map(|network| HostFault::Route(network.name.clone())),
     );
@@ -225,7 +217,7 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, observed: RoutingRepo
             .iter()
             .map(|(protocol, port)| HostFault::Port(*protocol, *port)),
     );
-    let logged_faults = compute.faults_of(host).map(|(fault, _)| fault);
+    let logged_faults = networks.inventory().faults_of(host).map(|(fault, _)| fault);
     let logged_faults = logged_faults.filter(|fault| {
         matches!(
             fault,
@@ -233,12 +225,11 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, observed: RoutingRepo
         )
     });
     let faults = logged_faults.chain(&current_faults).filter_map(|fault| {
-        compute.fault_report(host, fault.clone(), current_faults.contains(fault))
+        networks.inventory().fault_report(host, fault.clone(), current_faults.contains(fault))
     });
     let hooks = BTreeSet::from_iter(
-        compute
-            .networks()
-            .filter_map(|network| compute.routing_of(network).on_move),
+        networks.all()
+            .filter_map(|network| networks.routing_of(network).on_move),
     );
     let limits = hooks.into_iter().filter_map(|hook| {
         let limit = observed
@@ -246,8 +237,7 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, observed: RoutingRepo
             .iter()
             .find(|(name, _)| *name == hook)
             .map(|(_, limit)| *limit);
-        compute
-            .is_hook_limit_unrecorded(host, &hook, limit)
+        networks.is_hook_limit_unrecorded(host, &hook, limit)
             .then_some(Report::HookLimit {
                 hook,
                 requests_per_hour: limit,
@@ -255,11 +245,11 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, observed: RoutingRepo
     });
     let encryption = observed
         .encryption
-        .filter(|encryption| compute.is_encryption_unrecorded(host, encryption));
+        .filter(|encryption| networks.is_encryption_unrecorded(host, encryption));
     observed
         .results
         .into_iter()
-        .filter(|result| compute.is_hook_result_unrecorded(host, result))
+        .filter(|result| networks.is_hook_result_unrecorded(host, result))
         .map(Report::Hook)
         .chain(faults)
         .chain(limits)

@@ -6,7 +6,8 @@ use log_format::event::{
 };
 use log_format::ids::{Epoch, HostId, ServerId};
 
-use crate::decide::{Compute, Server, Task};
+use crate::tasks::Tasks;
+use crate::decide::{Server, Task};
 
 fn attachment(epoch_token: EpochToken, place: &PoolRef, profile: &ServerSpec) -> Attachment {
     let pool = place.pool.clone();
@@ -26,13 +27,13 @@ fn attachment(epoch_token: EpochToken, place: &PoolRef, profile: &ServerSpec) ->
 /// The request of a task's step `Attach`, for the server or the restore test's copy with this epoch
 /// token.
 pub(super) fn attach_for(
-    compute: &Compute,
+    tasks: Tasks<'_>,
     task: &Task,
     epoch_token: EpochToken,
 ) -> Option<EngineRequest> {
     let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
     let booted = if is_restore_test {
-        compute.point_booted_by(task)
+        tasks.inventory().point_booted_by(task)
     } else {
         None
     };
@@ -62,12 +63,12 @@ pub(super) fn attach_again(server: &Server) -> EngineRequest {
 
 /// Attaches a volume that was left behind; `None` if its settings were removed with its customer.
 pub(super) fn attach_abandoned(
-    compute: &Compute,
+    tasks: Tasks<'_>,
     epoch_token: EpochToken,
     place: &PoolRef,
 ) -> Option<EngineRequest> {
-    let (_, profile) = compute
-        .abandoned_on(place.host)
+    let (_, profile) = tasks
+        .copies().abandoned_on(place.host)
         .find(|(server, _)| *server == epoch_token.server)?;
     Some(EngineRequest::Shared(SharedRequest::Attach(attachment(
         epoch_token,
@@ -94,7 +95,7 @@ pub(super) fn discard_image(epoch_token: EpochToken, place: &PoolRef) -> EngineR
 /// Takes over an orphaned image; `None` while the host has yet to close its own earlier connection
 /// to it.
 pub(super) fn inherit_image(
-    compute: &Compute,
+    tasks: Tasks<'_>,
     image: &Leftover,
     epoch: Epoch,
 ) -> Option<EngineRequest> {
@@ -103,17 +104,17 @@ pub(super) fn inherit_image(
         server,
         remains,
     } = image;
-    let is_attached = compute.leftovers().any(|(leftover, _)| {
+    let is_attached = tasks.inventory().leftovers().any(|(leftover, _)| {
         leftover.server == *server
             && leftover.place == *place
             && matches!(leftover.remains, LeftoverKind::Attachment(_))
     });
-    let abandoned = compute
-        .abandoned_on(place.host)
+    let abandoned = tasks
+        .copies().abandoned_on(place.host)
         .find(|(server_id, _)| server_id == server)
         .map(|(_, profile)| profile);
-    let snapshot_spec = compute
-        .points_of(*server)
+    let snapshot_spec = tasks
+        .inventory().points_of(*server)
         .iter()
         .find(|point| point.place == *place)
         .map(|point| &point.profile);
@@ -132,24 +133,24 @@ pub(super) fn inherit_image(
 
 /// Whether the image with this leftover may be briefly detached from its host, so that the host
 /// would not find the leftover.
-pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
+pub(super) fn may_be_detached(tasks: Tasks<'_>, leftover: &Leftover) -> bool {
     let is_moving = || {
-        compute
-            .open_tasks()
+        tasks
+            .inventory().open_tasks()
             .any(|task| task.server() == Some(leftover.server) && task.keeps_volume())
     };
     let is_abandoned = || {
-        compute
-            .image_to_inherit(leftover.server, &leftover.place)
+        tasks
+            .inventory().image_to_inherit(leftover.server, &leftover.place)
             .is_some()
-            || compute
-                .abandoned_on(leftover.place.host)
+            || tasks
+                .copies().abandoned_on(leftover.place.host)
                 .any(|(server, _)| server == leftover.server)
     };
-    let server_in_pool = compute
-        .server(leftover.server)
+    let server_in_pool = tasks
+        .inventory().server(leftover.server)
         .filter(|server| server.place == leftover.place);
-    compute.is_shared(&leftover.place)
+    tasks.inventory().is_shared(&leftover.place)
         && server_in_pool.map_or_else(is_abandoned, |server| is_unconfirmed(server) || is_moving())
 }
 
@@ -160,18 +161,18 @@ pub(super) const fn is_unconfirmed(server: &Server) -> bool {
 
 /// Whether a VM has arrived by live migration, and its move has ended before the start that
 /// attaches its image.
-pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
+pub(super) fn may_run_unattached(tasks: Tasks<'_>, server: &Server) -> bool {
     let has_only_arrived = |task: &Task| {
         task.pause_millis_on_arrival().is_some() && task.output_of(Step::Start).is_none()
     };
-    compute
-        .last_move_of(server.id)
+    tasks
+        .inventory().last_move_of(server.id)
         .is_some_and(has_only_arrived)
 }
 
 /// Whether a host has yet to remove the volume that a move between its pools has left.
-pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostId) -> bool {
-    compute.leftovers().any(|(leftover, _)| {
+pub(super) fn has_second_volume(tasks: Tasks<'_>, server: ServerId, host: HostId) -> bool {
+    tasks.inventory().leftovers().any(|(leftover, _)| {
         matches!(leftover.remains, LeftoverKind::SecondVolume(_))
             && (leftover.server, leftover.place.host) == (server, host)
     })
@@ -179,22 +180,22 @@ pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostI
 
 /// Whether a snapshot might be taken of a volume that a move has left behind. The engine learns
 /// which volume is the current one only at a start.
-pub(super) fn is_volume_in_doubt(compute: &Compute, id: ServerId) -> bool {
-    compute.server(id).is_some_and(|server| {
+pub(super) fn is_volume_in_doubt(tasks: Tasks<'_>, id: ServerId) -> bool {
+    tasks.inventory().server(id).is_some_and(|server| {
         (!server.is_on || is_unconfirmed(server))
-            && has_second_volume(compute, id, server.place.host)
+            && has_second_volume(tasks, id, server.place.host)
     })
 }
 
 /// Whether a step must wait until its host has only one volume of the server. A detach would lose
 /// track of the second volume.
-pub(super) fn awaits_single_volume(compute: &Compute, task: &Task, step: Step) -> bool {
+pub(super) fn awaits_single_volume(tasks: Tasks<'_>, task: &Task, step: Step) -> bool {
     task.server_read_from()
         .is_some_and(|server| match task.keeps_volume() {
-            true => has_second_volume(compute, server, task.host()),
+            true => has_second_volume(tasks, server, task.host()),
             false => {
                 matches!(step, Step::Snapshot | Step::LastSnapshot)
-                    && is_volume_in_doubt(compute, server)
+                    && is_volume_in_doubt(tasks, server)
             }
         })
 }

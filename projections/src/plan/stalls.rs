@@ -7,8 +7,9 @@ use std::time::Duration;
 use log_format::event::{FaultObserved, HostFault};
 use log_format::ids::{HostId, LogIndex};
 
+use crate::failover::Failover;
 use super::leases::MISSED_AFTER;
-use crate::decide::{Compute, Report};
+use crate::decide::{Report};
 
 /// A host counts as stalled after this time, which is the length of the usual lease.
 const STALLED_AFTER: Duration = Duration::from_secs(15);
@@ -100,13 +101,13 @@ impl Stalls {
 
     /// The stalls that have begun or ended. Nothing counts from before the leader's election, since
     /// no host could renew a lease without a leader.
-    pub fn due(&self, compute: &Compute, elected_at: Duration, now: Duration) -> Vec<Report> {
+    pub fn due(&self, failover: Failover<'_>, elected_at: Duration, now: Duration) -> Vec<Report> {
         let report = |(host, seen): (&HostId, &Seen)| {
             let stalled_for = seen.stalled_for(now).min(now.saturating_sub(elected_at));
-            let is_expected = compute.capabilities_of(*host).is_ok() && !compute.is_away(*host);
+            let is_expected = failover.inventory().capabilities_of(*host).is_ok() && !failover.inventory().is_away(*host);
             #[cfg(bug = "stall_untold")]
             let is_expected = is_expected && !log_format::planted::is_on("stall_untold");
-            let seconds = match compute.fault_since(*host, &HostFault::Stalled) {
+            let seconds = match failover.inventory().fault_since(*host, &HostFault::Stalled) {
                 Some(_) => seen.is_keeping_up(now).then_some(None)?,
                 None if stalled_for >= STALLED_AFTER && is_expected => {
                     u32::try_from(stalled_for.as_secs()).ok()

@@ -66,15 +66,15 @@ impl Collector {
             accounts: views.accounts.clone(),
             hosts: views.hosts.clone(),
             server_addresses: compute
-                .servers_with_address()
+                .inventory().servers_with_address()
                 .map(|(address, _)| address.into())
                 .collect(),
-            customers_in_removal: compute.customers_in_removal().cloned().collect(),
+            customers_in_removal: compute.customers().customers_in_removal().cloned().collect(),
             removed_customers: compute
-                .kept_customers()
+                .customers().kept_customers()
                 .map(|kept| (kept.removed_at, kept.clone()))
                 .collect(),
-            recovered_at: compute.recovered_at(),
+            recovered_at: compute.copies().recovered_at(),
             present: kinds::present_values(views),
             history: Vec::new(),
             records: VecDeque::new(),

@@ -17,8 +17,8 @@ use log_format::event::{
 };
 use log_format::ids::{Epoch, HostId, TaskId};
 
-use super::servers::takeover_wait;
-use crate::decide::{Compute, FencingReport, ProbeVerdict, Report, Server, Task};
+use crate::failover::Failover;
+use crate::decide::{FencingReport, ProbeVerdict, Report, Server, Task};
 
 /// After this long without a ping, a standby probes the servers of a host. The time can be short,
 /// since probing is harmless.
@@ -50,23 +50,23 @@ impl Watch {
 
     /// The orders for the fence agent, without their key. `overdue_hosts` lists the hosts whose
     /// pings are overdue.
-    pub fn orders(&mut self, compute: &Compute, overdue_hosts: &[HostId], now: Duration) -> Orders {
+    pub fn orders(&mut self, failover: Failover<'_>, overdue_hosts: &[HostId], now: Duration) -> Orders {
         let is_own = |task: &&Task| {
             task.ends_lease() && task.work.target().is_some_and(|to| to.host == self.host)
         };
-        let takeovers = Vec::from_iter(compute.open_tasks().filter(is_own));
+        let takeovers = Vec::from_iter(failover.inventory().open_tasks().filter(is_own));
         let since = |task: &&Task| (task.id, self.waiting.get(&task.id).copied().unwrap_or(now));
         self.waiting = takeovers.iter().map(since).collect();
         let is_suspect =
-            |host: &HostId| overdue_hosts.contains(host) || compute.down_since(*host).is_some();
+            |host: &HostId| overdue_hosts.contains(host) || failover.inventory().down_since(*host).is_some();
         let mut watched = BTreeMap::new();
-        let suspects = compute
-            .engine_hosts()
+        let suspects = failover
+            .inventory().engine_hosts()
             .filter(|host| *host != self.host)
             .filter(is_suspect);
-        let servers_to_probe = suspects.flat_map(|host| compute.servers_at(host));
+        let servers_to_probe = suspects.flat_map(|host| failover.inventory().servers_at(host));
         let servers_to_probe = servers_to_probe
-            .filter(|server| server.is_on && self.is_standby_for(compute, server))
+            .filter(|server| server.is_on && self.is_standby_for(failover, server))
             .map(|server| (server, WatchMode::Ask));
         let servers_to_claim = takeovers.iter().filter_map(|task| {
             let has_waited = self
@@ -74,34 +74,34 @@ impl Watch {
                 .get(&task.id)
                 .is_some_and(|since| *since + ORDERLY_STOP <= now);
             let mode = match task.step() {
-                Some(Step::Stop) if compute.yields_to_source(task) => WatchMode::ClaimIfSilent,
+                Some(Step::Stop) if failover.yields_to_source(task) => WatchMode::ClaimIfSilent,
                 Some(Step::Stop) if !has_waited && !is_suspect(&task.at.host) => WatchMode::Ask,
                 _ => WatchMode::Claim,
             };
-            Some((compute.server(task.server()?)?, mode))
+            Some((failover.inventory().server(task.server()?)?, mode))
         });
         for (server, mode) in servers_to_probe
             .chain(servers_to_claim)
-            .filter(|(server, _)| compute.fence_of(server.id).is_some())
+            .filter(|(server, _)| failover.fence_of(server.id).is_some())
         {
             let order = order_for(
-                compute,
+                failover,
                 server,
                 server.place.host,
-                compute.settled_epoch(server),
+                failover.settled_epoch(server),
                 mode,
             );
             watched.extend(order.map(|order| (server.id, order)));
         }
         let watched = watched
             .into_values()
-            .chain(self.orders_for_replaced_servers(compute))
+            .chain(self.orders_for_replaced_servers(failover))
             .take(MAX_WATCHED_SERVERS)
             .collect();
-        let networks = self.networks_to_probe(compute);
+        let networks = self.networks_to_probe(failover);
         self.verdicts
             .retain(|name, _| networks.iter().any(|network| network.name == *name));
-        let sip_targets = self.sip_targets(compute);
+        let sip_targets = self.sip_targets(failover);
         Orders {
             host: self.host,
             key: FenceKey::default(),
@@ -112,24 +112,24 @@ impl Watch {
     }
 
     /// The servers to probe with SIP. Only those that are known to speak SIP are probed.
-    fn sip_targets(&self, compute: &Compute) -> Vec<SipTarget> {
+    fn sip_targets(&self, failover: Failover<'_>) -> Vec<SipTarget> {
         let target = |server: &Server| {
-            let fence = compute.fence_of(server.id)?;
-            let port = match compute.required_check(server)? {
+            let fence = failover.fence_of(server.id)?;
+            let port = match failover.inventory().required_check(server)? {
                 HealthCheckSetting::Sip(port) => port,
                 HealthCheckSetting::Auto
                 | HealthCheckSetting::Off
-                | HealthCheckSetting::Command(_) => compute.sip_port(server.id)?,
+                | HealthCheckSetting::Command(_) => failover.inventory().sip_port(server.id)?,
             };
-            self.is_standby_for(compute, server).then(|| SipTarget {
+            self.is_standby_for(failover, server).then(|| SipTarget {
                 server: server.id,
                 holder: server.place.host,
                 network: fence.network.clone(),
                 address: SocketAddr::new(fence.address, port),
             })
         };
-        let of_others = compute
-            .servers()
+        let of_others = failover
+            .inventory().servers()
             .filter(|server| server.is_on && server.place.host != self.host);
         of_others
             .filter_map(target)
@@ -153,18 +153,18 @@ impl Watch {
         }
     }
 
-    fn is_standby_for(&self, compute: &Compute, server: &Server) -> bool {
-        compute.fence_of(server.id).is_some()
-            && compute.standbys(server).any(|host| host == self.host)
+    fn is_standby_for(&self, failover: Failover<'_>, server: &Server) -> bool {
+        failover.fence_of(server.id).is_some()
+            && failover.standbys(server).any(|host| host == self.host)
     }
 
     /// The servers that this host has taken over and still claims. The claims continue until the
     /// former host has stopped its instance, so that an overlap ends as soon as any frame passes.
     fn orders_for_replaced_servers<'a>(
         &'a self,
-        compute: &'a Compute,
+        failover: Failover<'a>,
     ) -> impl Iterator<Item = WatchedServer> {
-        compute.leftovers().filter_map(move |(leftover, task)| {
+        failover.inventory().leftovers().filter_map(move |(leftover, task)| {
             let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) =
                 leftover.remains
             else {
@@ -175,17 +175,17 @@ impl Watch {
                 return None;
             }
             // The state forgets old tasks, and a host may be away for longer.
-            let is_takeover = compute.task(task?).is_none_or(|task| {
+            let is_takeover = failover.inventory().task(task?).is_none_or(|task| {
                 matches!(task.work, TaskKind::Takeover { .. }) && task.at == leftover.place
             });
-            let server = compute
-                .server(leftover.server)
+            let server = failover
+                .inventory().server(leftover.server)
                 .filter(|server| is_takeover && server.place.host != leftover.place.host)?;
             let is_concerned =
-                server.place.host == self.host || self.is_standby_for(compute, server);
+                server.place.host == self.host || self.is_standby_for(failover, server);
             (is_concerned && leftover.place.host != self.host).then_some(())?;
             order_for(
-                compute,
+                failover,
                 server,
                 leftover.place.host,
                 epoch,
@@ -195,29 +195,29 @@ impl Watch {
     }
 
     /// The networks to probe, those with servers first.
-    fn networks_to_probe(&self, compute: &Compute) -> Vec<ProbedNetwork> {
-        let fenced = BTreeSet::from_iter(compute.fenced_networks());
+    fn networks_to_probe(&self, failover: Failover<'_>) -> Vec<ProbedNetwork> {
+        let fenced = BTreeSet::from_iter(failover.fenced_networks());
         let is_wanted = |network: &&ServerNetwork| {
-            compute.is_probed(network) || fenced.contains(network.name.as_str())
+            failover.networks().is_probed(network) || fenced.contains(network.name.as_str())
         };
-        let mut networks = Vec::from_iter(compute.networks().filter(is_wanted));
+        let mut networks = Vec::from_iter(failover.networks().all().filter(is_wanted));
         networks.sort_by_cached_key(|network| {
             (
                 !fenced.contains(network.name.as_str()),
-                compute.servers_on(network).next().is_none(),
+                failover.networks().servers_on(network).next().is_none(),
             )
         });
         let is_expected = |host: &HostId, network: &ServerNetwork| {
             *host != self.host
-                && !compute.is_away(*host)
-                && compute.capabilities_of(*host).is_ok()
-                && compute
-                    .path_of(*host, &network.name)
+                && !failover.inventory().is_away(*host)
+                && failover.inventory().capabilities_of(*host).is_ok()
+                && failover
+                    .networks().path_of(*host, &network.name)
                     .is_some_and(|path| path.gateway.is_some())
         };
         let probed = |network: &ServerNetwork| {
-            let used = compute
-                .servers_on(network)
+            let used = failover
+                .networks().servers_on(network)
                 .flat_map(|server| server.profile.addresses())
                 .map(|address| address.address);
             let free = network
@@ -231,17 +231,17 @@ impl Watch {
             Some(ProbedNetwork {
                 name: network.name.clone(),
                 bridge: network.bridge.clone(),
-                vlan: compute.policy_of(network).vlan,
+                vlan: failover.networks().policy_of(network).vlan,
                 gateway: network.gateway,
                 guest: IpNet::new(guest, network.range.prefix_len()).ok()?,
-                peers: compute
-                    .engine_hosts()
+                peers: failover
+                    .inventory().engine_hosts()
                     .filter(|host| is_expected(host, network))
                     .collect(),
                 is_unshared: !fenced.contains(network.name.as_str())
-                    && !compute.is_shared_by_others(self.host, network),
-                is_unused: !compute
-                    .servers_on(network)
+                    && !failover.networks().is_shared_by_others(self.host, network),
+                is_unused: !failover
+                    .networks().servers_on(network)
                     .any(|server| server.is_on && server.place.host == self.host),
             })
         };
@@ -255,7 +255,7 @@ impl Watch {
     /// The reports about the findings for these orders that the log does not record yet.
     pub fn reports(
         &mut self,
-        compute: &Compute,
+        failover: Failover<'_>,
         orders: &Orders,
         findings: &Findings,
         now: Duration,
@@ -264,8 +264,8 @@ impl Watch {
         let paths = findings
             .paths
             .iter()
-            .filter_map(|(name, path)| self.path_report(compute, name, path));
-        let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
+            .filter_map(|(name, path)| self.path_report(failover, name, path));
+        let paths = Vec::from_iter(paths.take(crate::networks::Networks::MAX_BRIDGES_REPORTED));
         let statuses = BTreeMap::from_iter(
             findings
                 .watch_statuses
@@ -277,13 +277,13 @@ impl Watch {
                 (watched_server.server, watched_server.holder) == (server.id, server.place.host)
             };
             let status = statuses.get(&server.id).copied()?;
-            (orders.watched.iter().any(is_asked) && status.epoch == compute.settled_epoch(server))
+            (orders.watched.iter().any(is_asked) && status.epoch == failover.settled_epoch(server))
                 .then_some(status)
         };
-        let logged = BTreeMap::from_iter(compute.probe_answers_to(self.host));
+        let logged = BTreeMap::from_iter(failover.probe_answers_to(self.host));
         let changed_answer = |server: &Server| {
             let known = logged.get(&server.id).copied();
-            let is_down = compute.down_since(server.place.host).is_some();
+            let is_down = failover.inventory().down_since(server.place.host).is_some();
             let answer = match watch_status(server) {
                 // An answer during a short gap in the pings is not worth a log entry.
                 Some(message) => message
@@ -298,18 +298,18 @@ impl Watch {
         let ids = BTreeSet::from_iter(statuses.keys().chain(logged.keys()));
         let answers = ids
             .into_iter()
-            .filter_map(|id| compute.server(*id))
+            .filter_map(|id| failover.inventory().server(*id))
             .filter_map(changed_answer);
         let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
-            let task = compute
-                .task(*id)
-                .filter(|task| compute.may_proceed_at_lease_end(task))?;
-            let server = compute
-                .server(task.server()?)
-                .filter(|server| compute.needs_claims(server))?;
+            let task = failover
+                .inventory().task(*id)
+                .filter(|task| failover.may_proceed_at_lease_end(task))?;
+            let server = failover
+                .inventory().server(task.server()?)
+                .filter(|server| failover.needs_claims(server))?;
             let is_over =
-                watch_status(server)?.is_fenced && *since + takeover_wait(compute, server) <= now;
+                watch_status(server)?.is_fenced && *since + takeover_wait(failover, server) <= now;
             is_over.then_some(Report::Step {
                 task: *id,
                 step: Step::Stop,
@@ -330,28 +330,28 @@ impl Watch {
     /// A host about which the agent has no current finding keeps its state in the log.
     fn path_report(
         &self,
-        compute: &Compute,
+        failover: Failover<'_>,
         network: &str,
         found_path: &GuestPath,
     ) -> Option<(String, GuestPath)> {
         let is_lost =
-            compute.means_uplink_lost(compute.network(network)?, *self.verdicts.get(network)?);
+            failover.networks().means_uplink_lost(failover.networks().network(network)?, *self.verdicts.get(network)?);
         // The fault must be reported first. Otherwise the cluster would mistake the loss for a
         // dropped probe, and stop fencing the servers for which this host is a standby.
         if is_lost
-            && compute
-                .fault_since(self.host, &HostFault::Uplink(network.to_owned()))
+            && failover
+                .inventory().fault_since(self.host, &HostFault::Uplink(network.to_owned()))
                 .is_none()
         {
             return None;
         }
-        let known = compute.path_of(self.host, network);
+        let known = failover.networks().path_of(self.host, network);
         let mut peers =
             BTreeMap::from_iter(known.iter().flat_map(|known| known.peers.iter().copied()));
         peers.extend(found_path.peers.iter().copied());
         let peers = peers
             .into_iter()
-            .filter(|(peer, _)| !compute.is_removed(*peer))
+            .filter(|(peer, _)| !failover.inventory().is_removed(*peer))
             .collect();
         let path = GuestPath {
             peers,
@@ -362,7 +362,7 @@ impl Watch {
 }
 
 fn order_for(
-    compute: &Compute,
+    failover: Failover<'_>,
     server: &Server,
     holder: HostId,
     epoch: Epoch,
@@ -375,12 +375,11 @@ fn order_for(
             .next()
             .map(|address| (&address.network, address.address))
     };
-    let (network, address) = compute
-        .fence_of(server.id)
+    let (network, address) = failover.fence_of(server.id)
         .map(|fence| (&fence.network, fence.address))
         .or_else(first_address)?;
     let is_probed =
-        compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
+        failover.fence_of(server.id).is_some() || failover.networks().is_probed(failover.networks().network(network)?);
     // A running server keeps its NIC until its host learns of a change, or of the NIC's removal.
     let running_mac = if let Condition::Running(mac) = server.condition.0 {
         mac
@@ -399,4 +398,11 @@ fn order_for(
         mac,
         mode,
     })
+}
+
+/// How long the target of a takeover waits from the moment at which it sees the task. The leader
+/// often knows sooner that the lease has ended: see [`super::lapses`].
+pub fn takeover_wait(failover: Failover<'_>, server: &Server) -> Duration {
+    failover.wait_after_renewal(server)
+        .max(failover.wait_after_stop(server))
 }

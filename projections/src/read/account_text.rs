@@ -5,8 +5,9 @@ use log_format::event::{
     UserStatus,
 };
 
-use super::event_text::counted;
-use super::protection::sentence::quoted;
+use crate::wording::quoted_name;
+use crate::wording::counted;
+use crate::wording::quoted;
 use crate::moment::moment;
 
 pub(super) fn describe(event: &AccountEvent) -> String {
@@ -162,8 +163,4 @@ fn request_phrase(caller: &CallerIdentified) -> String {
     line.map_or("The request".to_owned(), |line| {
         format!("The request {}", quoted(&Text::new(&line)))
     })
-}
-
-pub(super) fn quoted_name(text: &str) -> String {
-    quoted(&Text::new(text.as_bytes()))
 }

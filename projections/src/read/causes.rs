@@ -10,7 +10,7 @@ use log_format::ids::{BatchId, HostId, LogIndex, ServerId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use crate::alert_kinds::AlertKind;
-use crate::decide::Compute;
+use crate::failover::Failover;
 
 /// The maximum number of entries whose cause is kept: some years of monthly drains of 1,000
 /// servers.
@@ -44,10 +44,10 @@ impl Causes {
     }
 
     /// Folds an entry. `compute` is the state before it.
-    pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope, compute: &Compute) {
+    pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope, failover: Failover<'_>) {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         let cause = events()
-            .flat_map(|event| triggers_behind(event, compute))
+            .flat_map(|event| triggers_behind(event, failover))
             .find_map(|trigger| self.sources.get(&trigger));
         if let Some(cause) = cause.copied()
             && events().all(|event| event.kind() != Kind::ChangeRequested)
@@ -133,10 +133,10 @@ const fn interrupts_service(work: &TaskKind) -> bool {
     clippy::wildcard_enum_match_arm,
     reason = "few events have a cause in the log"
 )]
-fn triggers_behind(event: &Event, compute: &Compute) -> Vec<Source> {
+fn triggers_behind(event: &Event, failover: Failover<'_>) -> Vec<Source> {
     let task_trigger = |task: TaskId| {
-        compute
-            .task(task)
+        failover
+            .inventory().task(task)
             .filter(|task| interrupts_service(&task.work))
             .map(|task| Source::Task(task.id))
     };
@@ -147,20 +147,20 @@ fn triggers_behind(event: &Event, compute: &Compute) -> Vec<Source> {
             };
             let hosts = raised.alerts.iter().filter_map(|alert| alert.host);
             return hosts
-                .filter(|host| compute.down_since(*host).is_some())
+                .filter(|host| failover.inventory().down_since(*host).is_some())
                 .map(Source::Fault)
                 .collect();
         }
         Event::Compute(event) => match &**event {
             ComputeEvent::BatchAdvanced(event) => Some(Source::Batch(event.batch)),
-            ComputeEvent::TaskStarted(started) => trigger_of_task(started, compute),
+            ComputeEvent::TaskStarted(started) => trigger_of_task(started, failover),
             ComputeEvent::TaskEnded(event) => task_trigger(event.task),
             ComputeEvent::PhonesCounted(event) => task_trigger(event.task),
             ComputeEvent::TestCallMade(event) => event.task.and_then(task_trigger),
             ComputeEvent::OutageEnded(event) => match (event.outage.task, event.outage.cause) {
                 (Some(task), _) => task_trigger(task),
-                (None, log_format::event::OutageCause::HostDown) => compute
-                    .outages()
+                (None, log_format::event::OutageCause::HostDown) => failover
+                    .servers().outages()
                     .open_of(event.outage.subject.id)
                     .map(|open| Source::Fault(open.host)),
                 (None, _) => None,
@@ -176,16 +176,16 @@ fn triggers_behind(event: &Event, compute: &Compute) -> Vec<Source> {
     clippy::wildcard_enum_match_arm,
     reason = "the other tasks follow a schedule"
 )]
-fn trigger_of_task(started: &TaskStarted, compute: &Compute) -> Option<Source> {
+fn trigger_of_task(started: &TaskStarted, failover: Failover<'_>) -> Option<Source> {
     if started.by != log_format::event::Actor::System {
         return None;
     }
-    let server = compute.server(started.subject.as_ref()?.id)?;
+    let server = failover.inventory().server(started.subject.as_ref()?.id)?;
     let host = server.place.host;
     Some(match &started.work {
         TaskKind::Takeover { .. } => Source::Fault(host),
-        TaskKind::Move { .. } if compute.outage_of(server).is_some() => Source::Fault(host),
-        TaskKind::Move { .. } if compute.is_draining(host) => Source::Drain(host),
+        TaskKind::Move { .. } if failover.networks().outage_of(server).is_some() => Source::Fault(host),
+        TaskKind::Move { .. } if failover.inventory().is_draining(host) => Source::Drain(host),
         TaskKind::Move { to } => Source::Drain(to.host),
         TaskKind::Restart => Source::Alert(server.id),
         TaskKind::Delete => Source::Removal(server.profile.customer.clone()),

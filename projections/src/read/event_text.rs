@@ -2,8 +2,8 @@
 //! control characters escaped.
 
 use log_format::event::{
-    AccessEvent, Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied,
-    AddressList, AddressReleased, AttackEvent, AttackObserved, AttackRolledUp, AuthFailuresCounted,
+    AccessEvent, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
+    AddressReleased, AttackEvent, AttackObserved, AttackRolledUp, AuthFailuresCounted,
     AuthorityAdded, AuthorityRetired, BlockReason, ChangeRequested, ChapterCut, ChapterEvent,
     ChapterSealed, ClusterForced, CredentialKind, DenyReason, DenylistEvent, EndpointNamed,
     EndpointUnnamed, EnforcementMode, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed,
@@ -19,12 +19,13 @@ use log_format::time::Timestamp;
 
 use super::HostsView;
 use super::protection::sentence::{
-    actor_phrase, describe_attack, note_in_parentheses, quoted, times_phrase,
-    why_guessing_is_not_blocked,
+    describe_attack, note_in_parentheses, times_phrase, why_guessing_is_not_blocked,
 };
 use crate::address::format_network;
 use crate::incidents::is_unblocked_guessing;
 use crate::moment::moment;
+use crate::wording::quoted;
+use crate::wording::{actor_phrase, actor_sentence, capitalize, counted};
 
 impl HostsView {
     /// Describes an event for readers who are new to the product.
@@ -826,26 +827,6 @@ fn describe_feed(event: &FeedEvent) -> String {
                 quoted(reason)
             )
         }
-    }
-}
-
-/// Names the author in a sentence, such as `Administrator "ada" did it.`
-pub(super) fn actor_sentence(by: &Actor, what: &str) -> String {
-    format!("{} {what}.", capitalize(&actor_phrase(by)))
-}
-
-fn capitalize(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| {
-        first.to_ascii_uppercase().to_string() + letters.as_str()
-    })
-}
-
-pub(crate) fn counted(count: u64, what: &str) -> String {
-    if count == 1 {
-        format!("1 {what}")
-    } else {
-        format!("{count} {what}s")
     }
 }
 

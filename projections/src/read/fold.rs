@@ -85,7 +85,7 @@ impl ReadModels {
 impl ModelFold<'_> {
     /// Folds one committed entry.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
-        self.causes.evolve(index, envelope, &self.model.compute);
+        self.causes.evolve(index, envelope, self.model.compute.failover());
         self.model.evolve(index, envelope);
     }
 }

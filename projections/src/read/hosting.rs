@@ -1,18 +1,32 @@
 //! The servers at one time, as both the API and the alerts need them.
 
+mod display;
 mod fencing;
+mod filter_text;
+mod freshness;
+mod gaps;
 mod words;
 
-use std::time::Duration;
+use std::net::IpAddr;
 
-use log_format::event::{self, Destination, HostRole, LeaseAbsence, SnapshotPurpose};
+use log_format::event::{self, Alert, HostRole, ServerNetwork};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
+pub use self::display::{actor_name, escape_for_display};
 pub use self::fencing::MajorityReason;
-pub use self::words::{actor_name, escape_for_display, filtered_text};
+pub use self::filter_text::filtered_text;
+use self::freshness::is_in_the_future;
+pub(crate) use self::freshness::is_late;
+pub use self::freshness::site_of;
+pub(crate) use self::gaps::gap_text;
 use super::ReadModels;
-use crate::decide::{CLOCK_TOLERANCE, Compute, HostState, ScheduleState, Server};
+use crate::alerts::{
+    AlertContext, FraudFacts, exposure_text, fraud_origin_text, move_warning_text,
+};
+use crate::decide::{
+    Compute, Dependence, DrainState, FailoverHold, HostState, MoveWarning, ProtectionGap, Server,
+};
 
 /// The read models at one time.
 #[derive(Debug, Clone, Copy)]
@@ -24,7 +38,7 @@ pub struct Hosting<'a> {
 }
 
 impl<'a> Hosting<'a> {
-    pub const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
+    pub fn new(views: &'a ReadModels, now: Timestamp) -> Self {
         Self {
             views,
             compute: &views.model.compute,
@@ -32,29 +46,39 @@ impl<'a> Hosting<'a> {
         }
     }
 
+    /// What the subjects read when they look for problems.
+    pub(crate) fn context(self) -> AlertContext<'a> {
+        AlertContext {
+            hosts: &self.views.hosts,
+            inventory: self.compute.inventory(),
+            alerts: &self.views.mail.alerts,
+            now: self.now,
+        }
+    }
+
+    /// What the alerts about toll fraud are made of.
+    pub(crate) fn fraud_facts(self) -> FraudFacts<'a> {
+        FraudFacts {
+            servers: self.compute.servers(),
+            notes: &self.views.notes,
+            endpoints: &self.views.endpoints,
+            settings: &self.views.settings,
+        }
+    }
+
     /// A host's name; empty if the log does not know it.
     pub fn host_name(self, host: HostId) -> String {
-        self.views
-            .hosts
-            .get(host)
-            .map(|row| row.name.visible())
-            .unwrap_or_default()
+        self.context().host_name(host)
     }
 
     /// Whether the log lists a host as active.
     pub fn is_active(self, host: HostId) -> bool {
-        self.views
-            .hosts
-            .get(host)
-            .is_some_and(|row| row.state == HostState::Active)
+        self.context().is_active(host)
     }
 
-    /// The end of the long lease that a host took when Palisade was stopped there in an orderly
-    /// way.
+    /// The end of the long lease that a host took at an orderly stop of Palisade.
     pub fn long_lease_until(self, host: HostId) -> Option<Timestamp> {
-        let leases = self.compute.leases_of(host);
-        matches!(leases.policy.absence, Some(LeaseAbsence::Stopped(1..)))
-            .then(|| leases.since.after(leases.long_lease()))
+        self.compute.inventory().long_lease_until(host)
     }
 
     /// A server's backups, the oldest first.
@@ -62,20 +86,86 @@ impl<'a> Hosting<'a> {
         self,
         server: &Server,
     ) -> impl DoubleEndedIterator<Item = &'a event::RecoveryPoint> + use<'a> {
-        self.compute
-            .points_of(server.id)
-            .iter()
-            .filter(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)))
+        self.compute.copies().backups_of(server)
     }
 
     /// Whether a recovery point's timestamp is in the future, because a host's clock was ahead.
     pub fn is_in_the_future(self, point: &event::RecoveryPoint) -> bool {
-        point.taken_at.since(self.now) > CLOCK_TOLERANCE
+        is_in_the_future(point, self.now)
     }
 
-    /// Whether a recovery point is older than `max_age`, or of an unknown age.
-    pub fn is_late(self, point: &event::RecoveryPoint, max_age: Duration) -> bool {
-        max_age < self.now.since(point.taken_at) || self.is_in_the_future(point)
+    /// Whether a server's newest recovery point is older than its jobs allow.
+    pub fn has_late_recovery_point(self, server: &Server) -> bool {
+        self.compute
+            .copies()
+            .has_late_recovery_point(server, self.now)
+    }
+
+    /// What a server's protection lacks.
+    pub fn gap_text(self, gap: &ProtectionGap<'_>) -> String {
+        gap_text(self.context(), gap)
+    }
+
+    /// Describes the consequences of starting a server on another host.
+    pub fn move_warning_text(
+        self,
+        server: &Server,
+        warning: MoveWarning,
+        network: &ServerNetwork,
+    ) -> String {
+        move_warning_text(self.compute.networks(), server, warning, network)
+    }
+
+    /// The host to check, the cause and the remedy for a tunnel that should be encrypted.
+    pub fn exposure_text(self, pair: [HostId; 2]) -> (HostId, String, &'static str) {
+        exposure_text(self.context(), self.compute.networks(), pair)
+    }
+
+    /// Whether its gateway may keep a server on the network, and no standby has said if it answers.
+    pub fn may_still_be_running(self, server: &Server) -> bool {
+        self.compute.failover().may_still_be_running(server)
+    }
+
+    /// Whether a server is silent although its gateway would keep it on the network.
+    pub fn has_fallen_silent(self, server: &Server) -> bool {
+        self.compute.failover().has_fallen_silent(server)
+    }
+
+    /// Why a server leaves the network when its host loses the majority and its standbys.
+    pub fn why_fenced_by_majority(self, server: &Server) -> Option<MajorityReason> {
+        self.compute
+            .failover()
+            .why_fenced_by_majority(self.context(), server)
+    }
+
+    /// Why a server does not fail over by itself.
+    pub fn hold_text(self, server: &Server, hold: FailoverHold) -> String {
+        self.compute.failover().hold_text(server, hold)
+    }
+
+    /// Why phones depend on one host to reach a server of another host, and the remedy.
+    pub fn dependence_text(
+        self,
+        host: HostId,
+        server: &Server,
+        address: IpAddr,
+        dependence: Dependence,
+    ) -> (String, String) {
+        self.compute
+            .failover()
+            .dependence_text(self.context(), host, server, address, dependence)
+    }
+
+    /// Why a server does not leave a drained host, or does not return to it.
+    pub fn drain_problem(self, host: HostId, state: DrainState<'_>) -> Option<String> {
+        self.compute
+            .failover()
+            .drain_problem(self.context(), host, state)
+    }
+
+    /// A sentence on the origin of the calls, to append to an open alert about toll fraud.
+    pub fn fraud_origin_text(self, alert: &Alert) -> Option<String> {
+        fraud_origin_text(self.context(), self.fraud_facts(), alert)
     }
 
     /// The newest recovery point of each server of a source cluster.
@@ -88,48 +178,9 @@ impl<'a> Hosting<'a> {
     {
         let compute = self.compute;
         compute
+            .sites()
             .servers_of_source(source)
-            .filter_map(move |(id, _)| compute.points_from_site(id).next_back())
-    }
-
-    /// Whether a server's newest backup is older than its jobs allow.
-    pub fn has_late_backup(self, server: &Server) -> bool {
-        let plans = self
-            .compute
-            .plans_of(server)
-            .filter(|plan| !plan.is_replication() && self.compute.schedule_copies(plan, server));
-        let max_age = plans.map(|plan| plan.max_fresh_age(server, self.now)).min();
-        let newest = self.backups(server).next_back();
-        max_age
-            .zip(newest)
-            .is_some_and(|(max_age, point)| max_age < self.now.since(point.taken_at))
-    }
-
-    /// Whether a server's newest recovery point in the cluster is older than its jobs allow.
-    /// Without one, and without a job that would make one, its newest point at a site counts.
-    pub fn has_late_recovery_point(self, server: &Server) -> bool {
-        let replication_jobs = |is_to_site: bool| {
-            let replications = self
-                .compute
-                .plans_of(server)
-                .filter(|plan| plan.is_replication() && self.compute.schedule_copies(plan, server));
-            replications.filter(move |plan| site_of(plan).is_some() == is_to_site)
-        };
-        let replica = self.compute.replicas(server).next_back();
-        let is_only_at_sites = replica.is_none() && replication_jobs(false).next().is_none();
-        let points_at_sites = replication_jobs(true)
-            .filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
-        let newest = if is_only_at_sites {
-            points_at_sites.max_by_key(|point| point.taken_at)
-        } else {
-            replica
-        };
-        let max_age = replication_jobs(is_only_at_sites)
-            .map(|plan| plan.max_fresh_age(server, self.now))
-            .min();
-        newest
-            .zip(max_age)
-            .is_some_and(|(point, max_age)| self.is_late(point, max_age))
+            .filter_map(move |(id, _)| compute.sites().points_from_site(id).next_back())
     }
 }
 
@@ -140,22 +191,4 @@ pub fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = HostId> {
         .rows()
         .filter(|row| row.state != HostState::Removed && row.role == HostRole::VoterCapable);
     rows.map(|row| row.host)
-}
-
-/// The site to which a job copies.
-pub const fn site_of(plan: &ScheduleState) -> Option<&String> {
-    if let Destination::Site(site, _) = &plan.schedule.destination {
-        Some(site)
-    } else {
-        None
-    }
-}
-
-/// Whether this is a server's former host, to which a failback moves it.
-pub fn is_former_host(server: &Server, host: HostId) -> bool {
-    server.place.host != host
-        && server
-            .former_place
-            .as_ref()
-            .is_some_and(|place| place.host == host)
 }

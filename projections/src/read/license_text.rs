@@ -2,8 +2,8 @@
 
 use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Text};
 
-use super::event_text::{actor_sentence, counted};
-use super::protection::sentence::quoted;
+use crate::wording::{actor_sentence, counted};
+use crate::wording::quoted;
 use crate::moment::moment;
 
 pub(super) fn describe(event: &LicenseEvent) -> String {

@@ -2,9 +2,9 @@
 
 use log_format::event::{Addressees, Alert, Attempt, MailEvent, MessagesQueued};
 
-use super::account_text::quoted_name;
-use super::event_text::counted;
-use super::protection::sentence::quoted;
+use crate::wording::quoted_name;
+use crate::wording::counted;
+use crate::wording::quoted;
 
 /// Describes the event in one sentence. `host_name` returns the name of the host that made an
 /// attempt.

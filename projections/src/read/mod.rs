@@ -16,15 +16,13 @@ mod hosting;
 mod license_text;
 mod mail_text;
 mod protection;
+mod protection_queries;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::ops::Deref;
 
-use ipnet::IpNet;
 use log_format::codec::{self, StateError};
-use log_format::envelope::Envelope;
-use log_format::event::{AttackEvent, Event, FileDigest, Text};
+use log_format::event::FileDigest;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -37,14 +35,17 @@ pub use filter::{Found, Page, TextFilter};
 pub use fold::{ModelFold, ViewFold};
 pub use hosting::{
     Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, hosts_for_servers,
-    is_former_host, site_of,
+    site_of,
 };
+pub(crate) use hosting::{gap_text, is_late};
+pub use crate::alerts::is_former_host;
 pub use protection::attack_context::AttackContext;
 pub use protection::attacks::{
     ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension,
     FilterError, GroupValue, KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName,
     SourceRow,
 };
+pub use protection::user_agent::attacker_user_agent;
 pub use protection::customer::{
     Cause, CustomerBlock, CustomerView, Outcome, Ruling as CustomerRuling,
 };
@@ -62,17 +63,16 @@ pub use protection::order::BlockKey;
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
 pub use protection::settings::{LastChange, SettingsView};
 pub use protection::stale_devices::StaleDevice;
+pub use protection::state::ProtectionViews;
 pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, RECENT_MINUTES, Summary, SummaryView};
 
-pub(crate) use event_text::counted;
+pub(crate) use crate::wording::counted;
 #[cfg(test)]
 pub(crate) use protection::attacks::Outline;
 pub(crate) use protection::sentence::describe_attack;
 
 use self::protection::attacks;
-use crate::address::{NeverBlocked, canonical, special_meaning};
 use crate::decide::Model;
-use crate::decide::precedence::AddressRules;
 use crate::digest::hash_of_encoding;
 use crate::projection::Projection;
 
@@ -127,27 +127,6 @@ impl ReadModels {
         self.attacks.forget_before(self.model.last_accepted_at());
     }
 
-    /// All rules about an address, and about one of its ports if `port` is set. The [decision
-    /// model](crate::decide::Model) of the same log gives the same answer.
-    pub fn rules_for(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
-        let address = canonical(address);
-        let never_blocked = special_meaning(address).or_else(|| {
-            self.hosts
-                .host_with_address(address)
-                .map(NeverBlocked::Host)
-        });
-        match never_blocked {
-            Some(_) => AddressRules {
-                never: never_blocked,
-                ..AddressRules::default()
-            },
-            None => AddressRules {
-                is_known_source: self.known_sources.has(address, now),
-                ..self.denylist.held(address, port, now)
-            },
-        }
-    }
-
     /// The files beside the log that every host keeps, with their sizes.
     pub fn named_files(&self) -> BTreeMap<FileDigest, u64> {
         let geo_database = self
@@ -198,32 +177,6 @@ impl ReadModels {
         self.denylist
             .rebuild_order(self.model.applied(), self.model.last_accepted_at());
     }
-}
-
-/// The attacker's User-Agent, from the attack event in the same entry as a block. The block does
-/// not repeat it, so that it disappears when the attack's data is erased.
-pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Option<&'a Text> {
-    let mut attacks = envelope
-        .events
-        .iter()
-        .filter_map(|recorded| match &recorded.event {
-            Event::Attack(AttackEvent::Observed(observed))
-                if blocked.contains(&observed.source) =>
-            {
-                Some(observed)
-            }
-            Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
-            Event::Membership(_)
-            | Event::Chapter(_)
-            | Event::Access(_)
-            | Event::Account(_)
-            | Event::Mail(_)
-            | Event::Feed(_)
-            | Event::License(_)
-            | Event::Compute(_)
-            | Event::Erased(_) => None,
-        });
-    attacks.next().map(|observed| &observed.user_agent)
 }
 
 /// The fingerprint of both projections: equal on all hosts at equal index.

@@ -77,7 +77,7 @@ impl Gap<'_> {
                 format!(
                     "; at {}, {}",
                     hosting.host_name(host),
-                    compute.uplink_advice(host, network)
+                    compute.networks().uplink_advice(host, network)
                 )
             });
         reason.to_owned() + &String::from_iter(causes)
@@ -91,20 +91,20 @@ impl Gap<'_> {
         } else {
             "NAME"
         };
-        let defaults = compute.defaults().cloned().unwrap_or_default();
+        let defaults = compute.copies().defaults().cloned().unwrap_or_default();
         let all_servers = |predicate: &dyn Fn(&Server) -> bool| {
             self.servers.iter().all(|server| predicate(server))
         };
         let outside_repository = compute
-            .repositories()
+            .copies().repositories()
             .find(|(_, state)| {
                 state.is_open && all_servers(&|server| state.is_outside_of(server.place.host))
             })
             .map(|(name, _)| name);
         let any_dataset =
-            outside_repository.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
+            outside_repository.or_else(|| compute.copies().datasets().next().map(|dataset| &dataset.name));
         let paused_job = |is_backup: bool| {
-            let mut plans = compute.plans().filter(|plan| {
+            let mut plans = compute.copies().plans().filter(|plan| {
                 !plan.schedule.is_enabled
                     && if is_backup {
                         !plan.is_replication()
@@ -125,10 +125,10 @@ impl Gap<'_> {
             GapKind::NotBackedUp if let Some(schedule) = paused_job(true) => {
                 format!("backup job resume {schedule}")
             }
-            GapKind::NoRoom if compute.balancing_moves().is_empty() => {
+            GapKind::NoRoom if compute.failover().balancing_moves().is_empty() => {
                 "cluster token add".to_owned()
             }
-            GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
+            GapKind::NoOtherHost if compute.inventory().engine_hosts().nth(1).is_some() => {
                 "storage init --host HOST".to_owned()
             }
             GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token add".to_owned(),
@@ -182,7 +182,7 @@ impl Gap<'_> {
     fn unfit_standby_command(&self, compute: &Compute, name: &str) -> String {
         let newest = |host| {
             compute
-                .capabilities_of(host)
+                .inventory().capabilities_of(host)
                 .ok()?
                 .virtualization
                 .newest_model_below(CpuModel::V3)
@@ -203,11 +203,11 @@ impl Gap<'_> {
         let mut networks = self
             .servers
             .iter()
-            .flat_map(|server| compute.move_warnings(server))
+            .flat_map(|server| compute.networks().move_warnings(server))
             .map(|(_, network)| network);
-        match networks.find(|network| compute.address_failover_of(network) == AddressFailover::No) {
+        match networks.find(|network| compute.networks().address_failover_of(network) == AddressFailover::No) {
             Some(network)
-                if compute.routing_of(network).is_routed || compute.awaits_bridge(network) =>
+                if compute.networks().routing_of(network).is_routed || compute.networks().awaits_bridge(network) =>
             {
                 format!("network set {} --on-move HOOK", network.name)
             }
@@ -219,7 +219,7 @@ impl Gap<'_> {
 
     fn restore_test_command(&self, compute: &Compute, name: &str) -> String {
         let has_trouble = |dataset: &&String| {
-            compute.repository(dataset).is_some_and(|repository| {
+            compute.copies().repository(dataset).is_some_and(|repository| {
                 repository
                     .checks
                     .damage()

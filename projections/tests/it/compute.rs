@@ -63,7 +63,8 @@ use log_format::event::*;
 use log_format::ids::*;
 use log_format::time::Timestamp;
 use projections::decide::*;
-use projections::plan::servers::{Action, PlannedAction, planned_actions};
+use projections::plan::actions::{Action, PlannedAction};
+use projections::plan::servers::planned_actions;
 
 use crate::world::World;
 

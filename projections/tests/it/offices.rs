@@ -85,7 +85,7 @@ impl World {
     fn dropped_at_systems(&self) -> Vec<String> {
         assert_eq!(
             self.plan.at_systems,
-            desired_plan(&self.model, THIS_HOST, self.now).at_systems
+            desired_plan(&self.model.protection(), THIS_HOST, self.now).at_systems
         );
         let blocks = self.plan.at_systems.values().flatten();
         let lines = blocks.map(
@@ -105,7 +105,7 @@ impl World {
     }
 
     fn cuts_off(&self, phone: &str, system: &str) -> bool {
-        let view = CustomerView::new(&self.views, "system", self.now);
+        let view = CustomerView::new(self.views.protection_views(), "system", self.now);
         view.drops(
             phone.parse().unwrap(),
             &[ip(system)],
@@ -150,7 +150,7 @@ fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
             && world.plan.pairs.is_empty()
     );
     assert_eq!(
-        desired_plan(&replay(&world.log).0, THIS_HOST, world.now),
+        desired_plan(&replay(&world.log).0.protection(), THIS_HOST, world.now),
         world.plan
     );
     assert_eq!(world.views.denylist.rows(world.now).count(), 3);
@@ -245,7 +245,7 @@ fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
         None,
         "its phones there are not known"
     );
-    let change = changes_of(&world.log.last().unwrap().1, &world.model, THIS_HOST);
+    let change = changes_of(&world.log.last().unwrap().1, &world.model.protection(), THIS_HOST);
     assert!(change.overruled.contains(&ip(OFFICE)));
     world.report_attack(OFFICE, PBX2, Scope::Address);
     world.report_attack(OFFICE, PBX1, Scope::AddressPort(5080));
@@ -292,7 +292,7 @@ fn a_block_around_phones_needs_their_whole_and_fresh_list() {
         world.report(PhonesSpared::new(source, ip(PBX1), &phones(source, 4_096)).unwrap());
     }
     assert!(
-        desired_plan(&world.model, THIS_HOST, world.now)
+        desired_plan(&world.model.protection(), THIS_HOST, world.now)
             .at_systems
             .is_empty(),
         "its list has made room"
@@ -500,7 +500,7 @@ fn a_denied_network_spares_an_office_until_its_address_is_denied() {
             .unwrap();
         assert_eq!(
             world.plan.spared,
-            desired_plan(&world.model, THIS_HOST, world.now).spared
+            desired_plan(&world.model.protection(), THIS_HOST, world.now).spared
         );
     };
     deny(&mut world, "203.0.113.0/24");

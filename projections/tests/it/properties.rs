@@ -249,7 +249,7 @@ fn plan_drops(plan: &FirewallPlan, address: IpAddr, now: Timestamp) -> bool {
 }
 
 fn check_plans(world: &World) {
-    let whole = desired_plan(&world.model, THIS_HOST, world.now);
+    let whole = desired_plan(&world.model.protection(), THIS_HOST, world.now);
     let mut caught_up = world.plan.clone();
     caught_up.apply(&difference(&world.plan, &whole));
     assert_eq!(caught_up, whole);
@@ -370,7 +370,7 @@ fn check_pages(world: &World) {
 /// the whole plan.
 fn check_incremental(world: &World) {
     let now = world.model.last_accepted_at();
-    let whole = desired_plan(&world.model, THIS_HOST, now);
+    let whole = desired_plan(&world.model.protection(), THIS_HOST, now);
     for text in ADDRESSES {
         let address = projections::canonical(text.parse().unwrap());
         // Expired denials leave the kernel once their end is in the log, or with the next

@@ -203,7 +203,7 @@ fn removing_a_rule_never_disables_another_one() {
                 );
             }
             let incremental = without_expired_blocks(&world.plan, now);
-            let whole = desired_plan(&world.model, THIS_HOST, now);
+            let whole = desired_plan(&world.model.protection(), THIS_HOST, now);
             assert_eq!(
                 incremental, whole,
                 "seed {seed}: change by change, and whole, after {steps:#?}"
@@ -282,7 +282,7 @@ fn a_released_address_leaves_the_other_blocks_of_its_network_alone() {
         world.model.verdict(base, world.now).drops(),
         "its own block is another rule"
     );
-    assert_eq!(world.plan, desired_plan(&world.model, THIS_HOST, world.now));
+    assert_eq!(world.plan, desired_plan(&world.model.protection(), THIS_HOST, world.now));
 }
 
 /// The number and the seconds of the block that an attack caused.

@@ -94,7 +94,7 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
             };
             vec![format!(
                 "{:?}",
-                chapters::due_cut(&world.model, world.now, &limits, &stats)
+                world.model.due_cut( world.now, &limits, &stats)
             )]
         }
         // Reports of a host about itself; by default the first host.
@@ -102,11 +102,11 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
             let command = world.command(host.parse().unwrap(), 0, parse_command(words));
             describe_outcome(world.carry_out(command), world.now)
         }
-        ["plan"] => plan_lines(&desired_plan(&world.model, THIS_HOST, world.now), world.now),
+        ["plan"] => plan_lines(&desired_plan(&world.model.protection(), THIS_HOST, world.now), world.now),
         ["behind"] => pending_change_lines(
             &difference(
                 &world.plan,
-                &desired_plan(&world.model, THIS_HOST, world.now),
+                &desired_plan(&world.model.protection(), THIS_HOST, world.now),
             ),
             world.now,
         ),

@@ -36,7 +36,7 @@ impl World {
         let model = Model::default();
         let now = Timestamp::parse("2026-01-02T00:00:00Z").unwrap();
         Self {
-            plan: desired_plan(&model, THIS_HOST, now),
+            plan: desired_plan(&model.protection(), THIS_HOST, now),
             model,
             views: ReadModels::default(),
             now,
@@ -129,7 +129,7 @@ impl World {
         self.model.evolve(index, &envelope);
         self.views.evolve(index, &envelope);
         self.plan
-            .apply(&changes_of(&envelope, &self.model, THIS_HOST));
+            .apply(&changes_of(&envelope, &self.model.protection(), THIS_HOST));
         self.log.push((index, envelope));
     }
 

@@ -132,7 +132,7 @@ impl Protection {
     /// expired blocks, which a host with a slow clock may still have.
     pub(super) fn check(&self, host: HostId, model: &Model) -> Result<(), Violation> {
         let now = model.last_accepted_at();
-        let plan = firewall::desired_plan(model, host, now);
+        let plan = firewall::desired_plan(&model.protection(), host, now);
         let blocks_of = |is_soft: bool| -> BTreeMap<IpAddr, Timestamp> {
             let matching = self
                 .blocked(now)
@@ -178,7 +178,7 @@ impl Protection {
         };
         let model = &node.model().model;
         let now = model.last_accepted_at();
-        let desired = without_expired_blocks(firewall::desired_plan(model, id, now), now);
+        let desired = without_expired_blocks(firewall::desired_plan(&model.protection(), id, now), now);
         let kernel = without_expired_blocks(kernel.clone(), now);
         // If a stronger rule expires, a weaker one takes effect with the next convergence.
         let is_desired_soft_block = |(address, until): (&IpAddr, &Timestamp)| {

@@ -82,7 +82,7 @@ impl Checks {
                 .iter()
                 .any(|event| matches!(event, ComputeEvent::LeftoversNoted(_)));
         let points_before: Vec<RecoveryPoint> = if may_prune {
-            self.model.compute().points().cloned().collect()
+            self.model.compute().inventory().points().cloned().collect()
         } else {
             Vec::new()
         };
@@ -291,7 +291,7 @@ impl Checks {
         let point = self
             .model
             .compute()
-            .point(leftover.server, id, &leftover.place);
+            .inventory().point(leftover.server, id, &leftover.place);
         let kept_writes = point.and_then(|point| {
             machines
                 .store(&leftover.place)?

@@ -10,7 +10,8 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, ServerId, TaskId};
 use projections::decide::Report;
-use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
+use projections::plan::actions::{Action, ActionKey, LiveMove, PlannedAction};
+use projections::plan::transfers::expected_transfer;
 
 use super::engine::problem;
 use super::{STEP, Site, StepContext};

@@ -10,7 +10,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
 use projections::decide::{ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Task};
-use projections::plan::servers::ActionKey;
+use projections::plan::actions::ActionKey;
 
 use super::engine::{POOL, SHARED};
 use super::plain::{DISRUPTIONS, Disruption, PlainCluster};

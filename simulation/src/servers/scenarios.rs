@@ -9,7 +9,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{ComputeCommand, IdleWork, NewServer, Report, Server, ServerChange};
-use projections::plan::servers::ActionKey;
+use projections::plan::actions::ActionKey;
 
 use super::matrix::{HOME, STANDBY, VAULT, missing_violation, prepare_cluster, run_until, submit};
 use super::plain::{Disruption, PlainCluster};

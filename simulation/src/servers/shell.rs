@@ -8,10 +8,11 @@ use engine_protocol::EngineRequest;
 use log_format::event::{LeaseAbsence, ProblemCode};
 use log_format::ids::HostId;
 use projections::decide::{Compute, ComputeCommand, ProbeVerdict, Report};
+use projections::plan::actions::ActionKey;
 use projections::plan::alone;
+use projections::plan::effects::Effect;
 use projections::plan::leases::{HostContext, Promised};
-use projections::plan::reconciler::{Effect, Reconciler};
-use projections::plan::servers::ActionKey;
+use projections::plan::reconciler::Reconciler;
 use projections::plan::watch::Watch;
 
 use super::engine::problem;
@@ -172,7 +173,7 @@ impl Site {
             .take()
             .unwrap_or_else(|| Reconciler::new(host, now));
         let at = HostContext {
-            compute,
+            failover: compute.failover(),
             lease_seconds,
             now,
         };
@@ -262,7 +263,7 @@ impl Site {
             );
         }
         shell.finished.retain(|name| {
-            matches!(name, ActionKey::Step(task, step, _) if at.compute.task(*task).is_some_and(|task| task.step() == Some(*step)))
+            matches!(name, ActionKey::Step(task, step, _) if at.compute.inventory().task(*task).is_some_and(|task| task.step() == Some(*step)))
         });
         shell.flights.retain(|name, flight| {
             let FlightStatus::Finished(report) = self.advance(*host, flight, context) else {
@@ -300,14 +301,14 @@ impl Site {
             .and_then(|engine| engine.capabilities());
         if at
             .compute
-            .has_capabilities(*host, capabilities.as_ref(), at.lease_seconds)
+            .tasks().has_capabilities(*host, capabilities.as_ref(), at.lease_seconds)
         {
             shell.capabilities_due = None;
             return;
         }
         let since = *shell.capabilities_due.get_or_insert(at.now);
         let needs_renewal =
-            capabilities.is_some() && at.lease_seconds > 0 && !at.compute.has_leases(*host);
+            capabilities.is_some() && at.lease_seconds > 0 && !at.compute.inventory().has_leases(*host);
         let renewal = if needs_renewal && since <= at.now {
             reconciler.leases.renewal_since(since)
         } else {
@@ -355,7 +356,7 @@ impl Site {
         if engine.is_up() {
             engine.agent.apply_orders(&orders, at.now);
             findings = engine.agent.findings(at.now);
-            if shell.prepared_revision.replace(at.compute.revision()) != Some(at.compute.revision())
+            if shell.prepared_revision.replace(at.compute.inventory().revision()) != Some(at.compute.inventory().revision())
             {
                 engine.startable = alone::startable_servers(at.compute, *host);
                 engine.borrowed.retain(|startable| {
@@ -369,7 +370,7 @@ impl Site {
         let deleted = engine
             .borrowed
             .iter()
-            .filter(|startable| at.compute.server(startable.epoch_token.server).is_none());
+            .filter(|startable| at.compute.inventory().server(startable.epoch_token.server).is_none());
         for startable in deleted {
             engine.guests.remove(&startable.epoch_token.server);
         }
@@ -402,7 +403,7 @@ impl Site {
             }
             let compute = context.states.get(&standby)?;
             let at = HostContext {
-                compute,
+                failover: compute.failover(),
                 lease_seconds: 0,
                 now: context.now,
             };
@@ -433,7 +434,7 @@ impl Site {
             Effect::Run(planned) => {
                 let server = planned
                     .server_whose_volume_is_used()
-                    .and_then(|id| at.compute.server(id));
+                    .and_then(|id| at.compute.inventory().server(id));
                 if let Some(lost) =
                     server.and_then(|server| engine.lost_snapshots(at.compute, server))
                 {

@@ -42,7 +42,7 @@ pub(super) fn test_call_report(compute: &Compute, ended: &Report) -> Option<Repo
         ..TestCall::default()
     };
     Some(Report::TestCall {
-        server: compute.task(task)?.server()?,
+        server: compute.inventory().task(task)?.server()?,
         occasion,
         task: Some(task),
         call,

@@ -68,7 +68,7 @@ impl World {
             .iter()
             .filter(|(_, node)| node.consensus().role == Role::Leader);
         let due =
-            leaders.filter(|(host, node)| node.model().compute().may_be_due(host.now(now).wall));
+            leaders.filter(|(host, node)| node.model().compute().tasks().may_be_due(host.now(now).wall));
         for host in Vec::from_iter(due.map(|(host, _)| host.id)) {
             self.submit(
                 host,

@@ -14,7 +14,7 @@ use log_format::event::{
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
-use projections::decide::chapters::{self, ChapterLimits, LogStats};
+use projections::decide::chapters::{ChapterLimits, LogStats};
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, DefaultsChange, HOUSEKEEPING,
     Model, NewServer, Report, RoutineResult, decide,
@@ -335,8 +335,7 @@ impl Cluster {
 
     /// One round of an ordinary day.
     fn simulate_round(&mut self, round: u32) -> anyhow::Result<()> {
-        if chapters::due_cut(
-            &self.model,
+        if self.model.due_cut(
             self.now,
             &ChapterLimits::default(),
             &LogStats::default(),

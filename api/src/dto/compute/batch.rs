@@ -46,15 +46,15 @@ fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchR
 
 impl ComputeView<'_> {
     fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
-        let task = self.compute.update_task_in(batch, subject.id)?;
+        let task = self.compute.inventory().update_task_in(batch, subject.id)?;
         let running_task = batch
             .items
             .get(&subject.id)?
             .task
-            .and_then(|id| self.compute.task(id));
+            .and_then(|id| self.compute.inventory().task(id));
         let running_task = running_task.filter(|task| task.end.is_none());
         let run = task.command_run();
-        let has_snapshot = self.compute.snapshot_before(task).is_some();
+        let has_snapshot = self.compute.tasks().snapshot_before(task).is_some();
         Some(BatchRowUpdate {
             changed_nothing: task.has_changed_nothing(),
             task_kind: running_task.map(|task| task.work.name().into()),

@@ -8,8 +8,8 @@ use super::ComputeView;
 
 impl ComputeView<'_> {
     pub(crate) fn deleted_server(self, kept: &KeptServer) -> DeletedServer {
-        let point = self.compute.point_of_kept(kept);
-        let owner = self.compute.removed_owner_of(kept.server.id);
+        let point = self.compute.copies().point_of_kept(kept);
+        let owner = self.compute.customers().removed_owner_of(kept.server.id);
         DeletedServer {
             id: kept.server.id.to_string(),
             name: kept.server.profile.name.clone(),
@@ -28,7 +28,7 @@ impl ComputeView<'_> {
         let servers = customer
             .servers
             .keys()
-            .filter_map(|id| self.compute.kept_server(*id));
+            .filter_map(|id| self.compute.copies().kept_server(*id));
         RemovedCustomer {
             id: customer.removed_at.nanos().to_string(),
             name: customer.name.clone(),
@@ -44,7 +44,7 @@ impl ComputeView<'_> {
         if !task.keeps_deleted() {
             return None;
         }
-        let kept = self.compute.kept_server(task.server()?)?;
+        let kept = self.compute.copies().kept_server(task.server()?)?;
         Some(kept.until.into())
     }
 }

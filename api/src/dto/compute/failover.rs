@@ -6,7 +6,7 @@ use api_types::compute::{FailoverState, ServerFailover, TaskWait, WaitCode, form
 use log_format::event::{Step, TaskKind};
 use log_format::time::Timestamp;
 use projections::decide::{OutageReason, Server, Task};
-use projections::plan::servers::takeover_wait;
+use projections::plan::watch::takeover_wait;
 use projections::read::moment;
 
 use super::task::describe_wait_for_host;
@@ -14,11 +14,11 @@ use super::{ComputeView, escape_for_display};
 
 impl ComputeView<'_> {
     pub(super) fn failover(self, server: &Server) -> Option<ServerFailover> {
-        let outcome = self.compute.failover_decision(server, self.now)?;
+        let outcome = self.compute.failover().failover_decision(server, self.now)?;
         let detail = match outcome {
             Ok(recovery)
                 if matches!(
-                    self.compute.outage_of(server),
+                    self.compute.networks().outage_of(server),
                     Some((OutageReason::Uplink, _))
                 ) =>
             {
@@ -30,7 +30,7 @@ impl ComputeView<'_> {
             Ok(recovery)
                 if let Some(end) = self
                     .compute
-                    .cold_start_wait_until(server.place.host)
+                    .inventory().cold_start_wait_until(server.place.host)
                     .filter(|end| self.now < *end) =>
             {
                 format!(
@@ -76,21 +76,21 @@ impl ComputeView<'_> {
 
     /// When a server's lease ends, if its host or the host's engine service is down.
     fn failover_time(self, server: &Server) -> Option<Timestamp> {
-        let since = self.compute.down_since(server.place.host)?;
-        if !self.compute.has_lease(server) {
+        let since = self.compute.inventory().down_since(server.place.host)?;
+        if !self.compute.failover().has_lease(server) {
             return None;
         }
-        let lease_end = || since.after(self.compute.wait_after_renewal(server));
-        let end = match self.compute.is_kept_by_gateway(server) {
-            true => self.compute.unanswered_since(server.id)?,
-            false => self.compute.lease_end(server).unwrap_or_else(lease_end),
+        let lease_end = || since.after(self.compute.failover().wait_after_renewal(server));
+        let end = match self.compute.failover().is_kept_by_gateway(server) {
+            true => self.compute.failover().unanswered_since(server.id)?,
+            false => self.compute.failover().lease_end(server).unwrap_or_else(lease_end),
         };
-        Some(end).max(self.compute.cold_start_wait_until(server.place.host))
+        Some(end).max(self.compute.inventory().cold_start_wait_until(server.place.host))
     }
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.
     pub(super) fn lease_wait(self, task: &Task) -> Option<(TaskWait, String)> {
-        let server = self.compute.server(task.server()?)?;
+        let server = self.compute.inventory().server(task.server()?)?;
         let host = task.at.host;
         let is_waiting = matches!(
             task.work,
@@ -98,12 +98,12 @@ impl ComputeView<'_> {
                 is_forced: false,
                 ..
             }
-        ) && self.compute.has_lease(server)
-            && (self.compute.may_proceed_at_lease_end(task) || task.is_before(Step::Stop));
+        ) && self.compute.failover().has_lease(server)
+            && (self.compute.failover().may_proceed_at_lease_end(task) || task.is_before(Step::Stop));
         let host_name = self.host_name(host);
-        let lease_end = self.compute.lease_end(server);
+        let lease_end = self.compute.failover().lease_end(server);
         let is_claimed =
-            self.compute.is_gateway_fence_armed(server.id) && self.compute.needs_claims(server);
+            self.compute.failover().is_gateway_fence_armed(server.id) && self.compute.failover().needs_claims(server);
         let long_lease = if is_claimed {
             None
         } else {
@@ -113,7 +113,7 @@ impl ComputeView<'_> {
             _ if !is_waiting => return None,
             Some(_) => WaitCode::LongLease,
             None if lease_end.is_some() => WaitCode::HostSilent,
-            None if self.compute.host(host)?.is_answering => return None,
+            None if self.compute.inventory().host(host)?.is_answering => return None,
             None => WaitCode::EnginesSilent,
         };
         if is_claimed {

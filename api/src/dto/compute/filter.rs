@@ -21,7 +21,7 @@ impl ComputeView<'_> {
             remedy: self.command_that_allows(server, packet),
         };
         self.compute
-            .filtered_packets(server)
+            .networks().filtered_packets(server)
             .map(to_response)
             .collect()
     }

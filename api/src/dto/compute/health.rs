@@ -90,10 +90,10 @@ impl<'a> ComputeView<'a> {
                     Some(AlertKind::NoCopy | AlertKind::LateCopy)
                 )
         };
-        let is_here = self.compute.taken_over_by(server.id).is_none();
+        let is_here = self.compute.sites().taken_over_by(server.id).is_none();
         let needs_backups = is_here
             && server.profile.exclusion != BackupExclusion::Always
-            && self.compute.source_server(server.id).is_none();
+            && self.compute.sites().source_server(server.id).is_none();
         let backups = needs_backups.then(|| backup_state(self.hosting, server));
         let troubles = [
             (ServerTrouble::Down, is_down),
@@ -140,11 +140,11 @@ impl<'a> ComputeView<'a> {
     fn copied_at(self, server: &Server) -> Option<Timestamp> {
         let newest = self
             .compute
-            .recoveries(server)
+            .inventory().recoveries(server)
             .next()
             .map(|recovery| recovery.point.map_or(self.now, |point| point.taken_at));
         newest.or_else(|| {
-            let mut points = self.compute.points_of(server.id).iter();
+            let mut points = self.compute.inventory().points_of(server.id).iter();
             Some(
                 points
                     .rfind(|point| matches!(point.purpose, SnapshotPurpose::SentToSite(_)))?

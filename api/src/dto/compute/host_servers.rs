@@ -17,7 +17,7 @@ use super::{ComputeView, escape_for_display, is_former_host, may_see_server};
 impl<'a> ComputeView<'a> {
     pub(crate) fn host_servers(self, host: HostId, rights: &Rights) -> HostServers {
         let is_visible = |server: &Server| may_see_server(rights, server);
-        let policy = self.compute.leases_of(host).policy;
+        let policy = self.compute.inventory().leases_of(host).policy;
         let state = match policy.absence {
             None => LeaseState::Running,
             Some(LeaseAbsence::Stopped(_)) => LeaseState::Stopped,
@@ -25,12 +25,12 @@ impl<'a> ComputeView<'a> {
         };
         let progress = self
             .compute
-            .drain_progress(host)
+            .failover().drain_progress(host)
             .into_iter()
             .filter(|(server, _)| is_visible(server));
         let dependents = self
             .compute
-            .dependents_of(host)
+            .networks().dependents_of(host)
             .into_iter()
             .filter(|(server, ..)| is_visible(server));
         let dependent = |(server, address, why): (&Server, IpAddr, Dependence)| {
@@ -52,28 +52,28 @@ impl<'a> ComputeView<'a> {
             lease: HostLease {
                 seconds: self
                     .compute
-                    .host(host)
+                    .inventory().host(host)
                     .map_or(0, |known| known.lease_seconds),
                 unplugs: policy.unplugs,
                 state,
                 long_lease_until: self.long_lease_until(host).map(Time::from),
             },
-            draining: self.compute.is_draining(host),
+            draining: self.compute.inventory().is_draining(host),
             deadline: self
                 .compute
-                .drain_of(host)
+                .inventory().drain_of(host)
                 .map(|drain| drain.deadline.into()),
             drain: progress
                 .map(|(server, state)| self.drained_server(host, server, state))
                 .collect(),
             here: self
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| server.place.host == host && is_visible(server))
                 .count(),
             moved_away: self
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| is_former_host(server, host) && is_visible(server))
                 .count(),
             ties: if rights.has_access_to_all() {
@@ -94,7 +94,7 @@ impl<'a> ComputeView<'a> {
             }
             DrainState::Moving(task) => (MoveState::Moving, Some(task)),
             DrainState::Failed(task) => (MoveState::Failed, task),
-            DrainState::Done => (MoveState::Done, self.compute.last_move_of(server.id)),
+            DrainState::Done => (MoveState::Done, self.compute.inventory().last_move_of(server.id)),
         };
         let target = task
             .and_then(|task| task.work.target())
@@ -112,11 +112,11 @@ impl<'a> ComputeView<'a> {
             to: to.map(|host| self.host_name(host)),
             calls: task.and_then(|task| self.idle_wait(task)?.calls),
             overdue: task.is_some_and(is_overdue),
-            awaits_phones: task.is_some_and(|task| self.compute.awaits_phones(task, self.now)),
+            awaits_phones: task.is_some_and(|task| self.compute.servers().awaits_phones(task, self.now)),
             phones_back: task.and_then(|task| self.phones_back(task)),
             awaits_copy: self
                 .compute
-                .replicas(server)
+                .inventory().replicas(server)
                 .map(|point| point.place.host == host)
                 .min()
                 == Some(true),

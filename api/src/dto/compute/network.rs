@@ -7,7 +7,7 @@ use api_types::compute::{
 use log_format::event;
 use log_format::ids::HostId;
 use projections::alerts::{
-    exposure_text, forwards_lost_text, move_warning_text, names_lost_text, unreachable_text,
+    forwards_lost_text, names_lost_text, unreachable_text,
 };
 use projections::decide::{Server, TunnelState};
 
@@ -32,7 +32,7 @@ impl ComputeView<'_> {
         response
             .offered_to
             .retain(|name| name == "all" || rights.has_access_to(name));
-        let servers = self.compute.servers().filter(is_own).count();
+        let servers = self.compute.inventory().servers().filter(is_own).count();
         ServerNetwork {
             servers,
             open_to: Vec::new(),
@@ -50,30 +50,30 @@ impl ComputeView<'_> {
             hosts: pair.map(|host| self.host(host)).into(),
             state: state.name().into(),
             detail: (state == TunnelState::Exposed).then(|| {
-                let (_, cause, remedy) = exposure_text(*self, pair);
+                let (_, cause, remedy) = self.exposure_text(pair);
                 format!("{cause}; {remedy}")
             }),
         };
         let key = |host| {
-            let generation = compute.encryption_of(host)?.generation()?;
+            let generation = compute.networks().encryption_of(host)?.generation()?;
             Some(TunnelKey {
                 host: self.host(host),
                 generation,
-                since: compute.key_since(host)?.into(),
+                since: compute.networks().key_since(host)?.into(),
             })
         };
         Tunnels {
-            encrypt: compute.encryption_mode().name().into(),
-            tunnels: compute.tunnels().into_iter().map(tunnel).collect(),
-            keys: compute.tunnel_hosts().filter_map(key).collect(),
-            generation: compute.key_generation(),
+            encrypt: compute.networks().encryption_mode().name().into(),
+            tunnels: compute.networks().tunnels().into_iter().map(tunnel).collect(),
+            keys: compute.networks().tunnel_hosts().filter_map(key).collect(),
+            generation: compute.networks().key_generation(),
         }
     }
 
     pub(crate) fn hook_errors(self, network: &event::ServerNetwork) -> Vec<String> {
         let holders = self
             .compute
-            .holders()
+            .networks().holders()
             .filter(|(address, _)| network.range.contains(address));
         holders
             .filter_map(|(address, holder)| {
@@ -88,27 +88,27 @@ impl ComputeView<'_> {
 
     /// Whether each host reaches the network's gateway, and which peers it does not hear there.
     pub(crate) fn paths(self, network: &event::ServerNetwork) -> Vec<NetworkPath> {
-        if !self.compute.is_probed(network) {
+        if !self.compute.networks().is_probed(network) {
             return Vec::new();
         }
         let compute = self.compute;
         let fault = event::HostFault::Uplink(network.name.clone());
         let path_from_host = |host| {
-            let is_up = compute.down_since(host).is_none();
+            let is_up = compute.inventory().down_since(host).is_none();
             let path = if is_up {
-                compute.path_of(host, &network.name)
+                compute.networks().path_of(host, &network.name)
             } else {
                 None
             };
             let trouble = if is_up {
-                compute.path_trouble(host, network)
+                compute.networks().path_trouble(host, network)
             } else {
                 None
             };
             let is_lost =
-                trouble.is_some() || (is_up && compute.fault_since(host, &fault).is_some());
+                trouble.is_some() || (is_up && compute.inventory().fault_since(host, &fault).is_some());
             let peers = path.into_iter().flat_map(|path| &path.peers);
-            let unheard = peers.filter(|(peer, is_up)| !is_up && !compute.is_away(*peer));
+            let unheard = peers.filter(|(peer, is_up)| !is_up && !compute.inventory().is_away(*peer));
             NetworkPath {
                 host: self.host(host),
                 reached: if is_lost {
@@ -117,7 +117,7 @@ impl ComputeView<'_> {
                     path.and_then(|path| path.gateway).map(|_| true)
                 },
                 cause: trouble.map(|trouble| trouble.name().into()),
-                detail: is_lost.then(|| compute.uplink_advice(host, network)),
+                detail: is_lost.then(|| compute.networks().uplink_advice(host, network)),
                 unheard: unheard.map(|(peer, _)| self.host(*peer)).collect(),
             }
         };
@@ -127,16 +127,16 @@ impl ComputeView<'_> {
     /// How a network is fenced. Until all hosts have reported on its bridge, the network may still
     /// turn out to have a gateway.
     fn network_fence(self, network: &event::ServerNetwork) -> Fence {
-        match self.compute.is_cluster_internal(network).is_none()
-            || self.compute.has_single_gateway(network)
+        match self.compute.networks().is_cluster_internal(network).is_none()
+            || self.compute.failover().has_single_gateway(network)
         {
-            true => self.compute.network_fence(network).name().into(),
+            true => self.compute.failover().network_fence(network).name().into(),
             false => Fence::Majority,
         }
     }
 
     pub(super) fn forwards(self, server: &Server) -> Vec<ServerForward> {
-        let Some(forwarding) = self.compute.forwards_of(server.id) else {
+        let Some(forwarding) = self.compute.networks().forwards_of(server.id) else {
             return Vec::new();
         };
         let to_response = |forward: &event::Forward| ServerForward {
@@ -146,7 +146,7 @@ impl ComputeView<'_> {
             at: forwarding.outside.address.to_string(),
             host: self
                 .compute
-                .forwarding_host(forwarding)
+                .networks().forwarding_host(forwarding)
                 .map(|host| self.host(host)),
             follows: forwarding.host.is_none(),
             closed: self.leads_to_closed_port(server, *forward),
@@ -160,7 +160,7 @@ impl ComputeView<'_> {
     }
 
     pub(super) fn unreachable(self, server: &Server) -> Option<Unreachable> {
-        let (address, cause) = self.compute.unreachable_address(server)?;
+        let (address, cause) = self.compute.networks().unreachable_address(server)?;
         let detail = unreachable_text(server, address, cause);
         Some(Unreachable {
             code: cause.name().into(),
@@ -171,19 +171,19 @@ impl ComputeView<'_> {
 
     pub(super) fn move_warnings(self, server: &Server) -> Vec<MoveWarning> {
         self.compute
-            .move_warnings(server)
+            .networks().move_warnings(server)
             .into_iter()
             .map(|(warning, network)| MoveWarning {
                 code: warning.name().into(),
                 network: network.name.clone(),
-                detail: move_warning_text(*self, server, warning, network),
+                detail: self.move_warning_text(server, warning, network),
             })
             .collect()
     }
 
     pub(crate) fn network(self, network: &event::ServerNetwork) -> ServerNetwork {
         let missing_bridges = hosts_for_servers(self.views).filter_map(|host| {
-            let trouble = self.compute.bridge_trouble(network, host)?;
+            let trouble = self.compute.networks().bridge_trouble(network, host)?;
             let detail = format!("host {} {trouble}", self.host_name(host));
             Some(MissingBridge {
                 host: self.host(host),
@@ -192,26 +192,26 @@ impl ComputeView<'_> {
         });
         let fault = event::HostFault::Uplink(network.name.clone());
         let cut_off = hosts_for_servers(self.views)
-            .filter(|host| self.compute.fault_since(*host, &fault).is_some());
+            .filter(|host| self.compute.inventory().fault_since(*host, &fault).is_some());
         let hosts = self
             .views
             .hosts
             .rows()
             .flat_map(|row| row.addresses.iter().copied());
-        let services = self.compute.services_of(network);
-        let policy = self.compute.policy_of(network);
+        let services = self.compute.networks().services_of(network);
+        let policy = self.compute.networks().policy_of(network);
         let next_free = self
             .compute
-            .free_address(network, hosts, &self.views.endpoints);
-        let routing = self.compute.routing_of(network);
+            .networks().free_address(network, hosts, &self.views.endpoints);
+        let routing = self.compute.networks().routing_of(network);
         let not_routing =
-            hosts_for_servers(self.views).filter(|host| self.compute.lacks_route(*host, network));
+            hosts_for_servers(self.views).filter(|host| self.compute.networks().lacks_route(*host, network));
         ServerNetwork {
             name: network.name.clone(),
             customer: network.customer.clone(),
             range: network.range.to_string(),
             bridge: network.bridge.clone(),
-            own: self.compute.is_cluster_internal(network),
+            own: self.compute.networks().is_cluster_internal(network),
             bridge_missing: missing_bridges.collect(),
             without_uplink: cut_off.map(|host| self.host(host)).collect(),
             gateway: network.gateway.to_string(),
@@ -228,24 +228,24 @@ impl ComputeView<'_> {
             reaches_console: policy.reaches_console,
             reaches: self
                 .compute
-                .reach_rules_of_network(network)
+                .networks().reach_rules_of_network(network)
                 .iter()
                 .map(ToString::to_string)
                 .collect(),
-            offered_to: match self.compute.offer_of(network) {
+            offered_to: match self.compute.networks().offer_of(network) {
                 log_format::event::ImageOffer::All => vec!["all".to_owned()],
                 log_format::event::ImageOffer::Customers(names) => names,
             },
             routed: routing.is_routed,
             span: routing.spans,
             on_move: routing.on_move,
-            follows: self.compute.address_failover_of(network).name().into(),
+            follows: self.compute.networks().address_failover_of(network).name().into(),
             not_routing: not_routing.map(|host| self.host(host)).collect(),
             hook_errors: Vec::new(),
             fence: self.network_fence(network),
-            single_gateway: self.compute.has_single_gateway(network),
+            single_gateway: self.compute.failover().has_single_gateway(network),
             paths: Vec::new(),
-            servers: self.compute.servers_on(network).count(),
+            servers: self.compute.networks().servers_on(network).count(),
             next_free_address: next_free.map(|address| address.to_string()),
         }
     }

@@ -61,7 +61,7 @@ impl ComputeView<'_> {
         } = self.readiness_response(measured, cluster, rights);
         let rows = self.server_rows(
             self.compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| may_see_server(rights, server)),
         );
         let down = rows
@@ -117,19 +117,19 @@ impl ComputeView<'_> {
         rights: &Rights,
     ) -> HostUsage {
         let mut failure_forecast = forecast(self.hosting, cluster, host);
-        let capacity = self.compute.capacity_of(host);
+        let capacity = self.compute.inventory().capacity_of(host);
         failure_forecast
             .outcomes
             .retain(|(server, _)| may_see_server(rights, server));
         let rows = self.server_rows(
             self.compute
-                .servers_at(host)
+                .inventory().servers_at(host)
                 .filter(|server| may_see_server(rights, server)),
         );
         HostUsage {
             host: self.host(host),
             active: self.is_active(host),
-            draining: self.compute.is_draining(host),
+            draining: self.compute.inventory().is_draining(host),
             health: health_of_rows(
                 &rows,
                 &self.surviving_servers(failure_forecast.outcomes.iter().copied(), cluster),
@@ -142,8 +142,8 @@ impl ComputeView<'_> {
                 .memory_bytes
                 .or(capacity.map(|capacity| capacity.memory_bytes)),
             memory_used_bytes: load.memory_used_bytes,
-            booked_memory_bytes: self.compute.booked_memory(host),
-            bookable_memory_bytes: self.compute.bookable_memory(host),
+            booked_memory_bytes: self.compute.inventory().booked_memory(host),
+            bookable_memory_bytes: self.compute.inventory().bookable_memory(host),
             pools: self.storage(host, &spaces).pools,
             if_it_dies: outlook(self.host_readiness(&failure_forecast, cluster)),
         }

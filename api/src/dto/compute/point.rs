@@ -18,11 +18,11 @@ impl ComputeView<'_> {
                 && (&other.profile.name, &other.profile.customer)
                     == (&point.profile.name, &point.profile.customer)
         };
-        if self.compute.server(point.server).is_some() || mac(point).is_none() {
+        if self.compute.inventory().server(point.server).is_some() || mac(point).is_none() {
             return point.server;
         }
         self.compute
-            .points()
+            .inventory().points()
             .filter(is_same)
             .min_by_key(|other| other.taken_at)
             .map_or(point.server, |first| first.server)
@@ -41,37 +41,37 @@ impl ComputeView<'_> {
         };
         Point {
             id: point.id.to_string(),
-            server: ServerName::new(point.server, &self.compute.subject_of(point).name),
-            server_exists: self.compute.server(point.server).is_some(),
+            server: ServerName::new(point.server, &self.compute.copies().subject_of(point).name),
+            server_exists: self.compute.inventory().server(point.server).is_some(),
             original_server_id: self
                 .compute
-                .original_of(self.original_server_id(point))
+                .copies().original_of(self.original_server_id(point))
                 .to_string(),
             engine: point.profile.engine.name().into(),
             kind: point.purpose.name().into(),
             keeper,
-            repository: self.compute.repository_of(point).cloned(),
+            repository: self.compute.copies().repository_of(point).cloned(),
             host: self.host(point.place.host),
             pool: point.place.pool.clone(),
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             age_unknown: self.is_in_the_future(point),
-            size_bytes: self.compute.facts(point).and_then(|facts| facts.bytes),
+            size_bytes: self.compute.copies().facts(point).and_then(|facts| facts.bytes),
             check: self.restore_test_result(point),
-            outdated: self.compute.is_outdated(point)
+            outdated: self.compute.copies().is_outdated(point)
                 && matches!(
                     point.purpose,
                     SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)
                 ),
-            unseen: self.compute.is_unexamined(point),
+            unseen: self.compute.copies().is_unexamined(point),
         }
     }
 
     /// The state of a point's last restore test; `None` if the point was never tested.
     pub(super) fn restore_test_result(self, point: &event::RecoveryPoint) -> Option<PointCheck> {
-        let last = self.compute.restore_test_of(point);
+        let last = self.compute.copies().restore_test_of(point);
         let state = match last {
-            _ if self.compute.is_being_tested(point.id)
+            _ if self.compute.copies().is_being_tested(point.id)
                 && !matches!(point.purpose, SnapshotPurpose::Base(_)) =>
             {
                 CheckState::Running
@@ -93,7 +93,7 @@ impl ComputeView<'_> {
         let newest = self.backups(server).next_back()?;
         let check = self
             .backups(server)
-            .filter_map(|point| self.compute.restore_test_of(point))
+            .filter_map(|point| self.compute.copies().restore_test_of(point))
             .max_by_key(|check| check.at);
         Some(ServerBackup {
             taken_at: newest.taken_at.into(),
@@ -104,7 +104,7 @@ impl ComputeView<'_> {
 
     /// What the server lacks to be protected against the loss of its host.
     pub(super) fn exposure(self, server: &Server) -> Option<ServerExposure> {
-        let gap = self.compute.protection_gap(server)?;
+        let gap = self.compute.copies().protection_gap(server)?;
         Some(ServerExposure {
             code: gap.name().into(),
             detail: self.gap_text(&gap),

@@ -28,18 +28,18 @@ impl ComputeView<'_> {
         let used = |resource| {
             Some(
                 self.compute
-                    .amount_used(&self.views.accounts, customer, resource),
+                    .customers().amount_used(&self.views.accounts, customer, resource),
             )
         };
         let with_own_quota = Resource::ALL
             .into_iter()
-            .filter(|resource| self.compute.configured_quota(customer, *resource).is_some());
-        let limits = self.compute.limits_of(customer);
+            .filter(|resource| self.compute.customers().configured_quota(customer, *resource).is_some());
+        let limits = self.compute.customers().limits_of(customer);
         CustomerQuotas {
             name: customer.to_owned(),
             id: self
                 .compute
-                .usage()
+                .customers().usage()
                 .customer_named(customer)
                 .map_or(0, |customer| customer.id),
             limits: CustomerLimits {
@@ -48,7 +48,7 @@ impl ComputeView<'_> {
                 io_mbps: ServerOption::io_mbps(limits.options()).copied(),
                 bandwidth_mbps: ServerOption::bandwidth_mbps(limits.options()).copied(),
             },
-            quota: amounts(|resource| self.compute.quota(customer, resource)),
+            quota: amounts(|resource| self.compute.customers().quota(customer, resource)),
             used: amounts(used).unwrap_or_default(),
             set: with_own_quota
                 .map(|resource| resource.name().to_owned())
@@ -73,7 +73,7 @@ impl ComputeView<'_> {
                 .suspension(customer)
                 .map(|suspension| suspension.reason.clone()),
             contents: Some(customer_contents(
-                &self.compute.customer_contents(accounts, customer, self.now),
+                &self.compute.customers().customer_contents(accounts, customer, self.now),
             )),
             ..self.quotas(customer)
         }
@@ -86,7 +86,7 @@ impl ComputeView<'_> {
         text: fn(&CustomerDescribed) -> &String,
     ) -> Option<String> {
         self.compute
-            .description_of(customer)
+            .customers().description_of(customer)
             .map(text)
             .filter(|text| !text.is_empty())
             .cloned()
@@ -108,7 +108,7 @@ impl ComputeView<'_> {
         search.matches(customer)
             || self
                 .compute
-                .description_of(customer)
+                .customers().description_of(customer)
                 .is_some_and(|described| search.matches(&described.display_name))
     }
 
@@ -123,23 +123,23 @@ impl ComputeView<'_> {
 
     pub(crate) fn capacity(self) -> ClusterCapacity {
         let row = |host: HostId| {
-            let capacity = self.compute.capacity_of(host);
+            let capacity = self.compute.inventory().capacity_of(host);
             HostCapacity {
                 host: self.host(host),
                 servers: self
                     .compute
-                    .servers()
+                    .inventory().servers()
                     .filter(|server| server.place.host == host)
                     .count(),
                 processors: capacity.map(|capacity| capacity.processors),
                 memory_bytes: capacity.map(|capacity| capacity.memory_bytes),
-                booked_memory_bytes: self.compute.booked_memory(host),
-                bookable_memory_bytes: self.compute.bookable_memory(host),
+                booked_memory_bytes: self.compute.inventory().booked_memory(host),
+                bookable_memory_bytes: self.compute.inventory().bookable_memory(host),
             }
         };
         let hosts = hosts_for_servers(self.views).map(row).collect();
         ClusterCapacity {
-            memory_percent: self.compute.memory_percent(),
+            memory_percent: self.compute.inventory().memory_percent(),
             hosts,
         }
     }

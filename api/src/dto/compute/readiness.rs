@@ -70,10 +70,10 @@ impl ComputeView<'_> {
             may_see_server(rights, server)
                 && longest
                     .is_some_and(|seconds| u64::from(seconds) > PhonesBack::MAX_WAIT.as_secs())
-                && self.compute.replicas(server).next().is_some()
+                && self.compute.inventory().replicas(server).next().is_some()
         };
         let long_registrations =
-            sorted_names(self.compute.servers().filter(has_long_registrations));
+            sorted_names(self.compute.inventory().servers().filter(has_long_registrations));
         Readiness {
             left_to_majority: left_to_majority.collect(),
             long_registrations,
@@ -235,9 +235,9 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn defaults(self) -> SafetyDefaults {
-        let is_chosen = self.compute.defaults().is_some() || self.compute.awaits_defaults();
+        let is_chosen = self.compute.copies().defaults().is_some() || self.compute.copies().awaits_defaults();
         defaults_response(
-            &self.compute.defaults_after(&DefaultsChange::default()),
+            &self.compute.copies().defaults_after(&DefaultsChange::default()),
             is_chosen,
         )
     }
@@ -247,16 +247,16 @@ impl ComputeView<'_> {
         change: &DefaultsChange,
         rights: &Rights,
     ) -> DefaultsEffect {
-        let new_defaults = self.compute.defaults_after(change);
+        let new_defaults = self.compute.copies().defaults_after(change);
         let is_chosen = self.defaults().chosen;
         let visible = self
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| may_see_server(rights, server));
         let servers = Vec::from_iter(visible.map(|server| {
             (
                 server,
-                self.compute.effective_defaults_under(&new_defaults, server),
+                self.compute.copies().effective_defaults_under(&new_defaults, server),
             )
         }));
         let servers_whose_feature_changes =
@@ -278,7 +278,7 @@ impl ComputeView<'_> {
         };
         let servers_whose_tests_change = |gains: bool| {
             let is_changing = new_defaults.restore_test_minutes.is_some() == gains
-                && self.compute.restore_test_cycle().is_some() != gains;
+                && self.compute.copies().restore_test_cycle().is_some() != gains;
             sorted_names(
                 servers
                     .iter()
@@ -308,13 +308,13 @@ impl ComputeView<'_> {
         let visible_names = |ids: &[ServerId]| {
             sorted_names(
                 ids.iter()
-                    .filter_map(|id| self.compute.server(*id))
+                    .filter_map(|id| self.compute.inventory().server(*id))
                     .filter(is_visible),
             )
         };
         let plans =
-            Vec::from_iter(self.compute.plans_of(server).filter(|plan| {
-                plan.schedule.is_enabled && self.compute.schedule_copies(plan, server)
+            Vec::from_iter(self.compute.copies().plans_of(server).filter(|plan| {
+                plan.schedule.is_enabled && self.compute.copies().schedule_copies(plan, server)
             }));
         let plans_to_hosts = || {
             plans
@@ -340,7 +340,7 @@ impl ComputeView<'_> {
             copied_every_minutes: plans_to_hosts().map(|plan| plan.cycle_of(server)).min(),
             taken_over: self
                 .compute
-                .is_shared(&server.place)
+                .inventory().is_shared(&server.place)
                 .then(|| server.shared_failover())
                 .or(mode)
                 .map(|mode| mode.name().into()),

@@ -18,19 +18,19 @@ const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl ComputeView<'_> {
     fn servers_with_outdated_volume(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
-        let visible = self.compute.servers().filter(|server| {
+        let visible = self.compute.inventory().servers().filter(|server| {
             plan.selects(server) && rights.has_access_to(&server.profile.customer)
         });
         visible
-            .filter(|server| self.compute.has_outdated_volume(server.id))
+            .filter(|server| self.compute.copies().has_outdated_volume(server.id))
             .map(|server| server.profile.name.clone())
             .collect()
     }
 
     /// The host that receives the copies of all the job's servers; `None` if they go to several.
     fn common_target_host(self, plan: &ScheduleState) -> Option<HostId> {
-        let selected = self.compute.servers().filter(|server| plan.selects(server));
-        let mut hosts = selected.filter_map(|server| self.compute.copy_host(plan, server));
+        let selected = self.compute.inventory().servers().filter(|server| plan.selects(server));
+        let mut hosts = selected.filter_map(|server| self.compute.copies().copy_host(plan, server));
         hosts
             .next()
             .filter(|first| hosts.all(|host| host == *first))
@@ -44,7 +44,7 @@ impl ComputeView<'_> {
             Destination::AnyHost(keep) => (self.common_target_host(plan), Some(*keep), None),
             Destination::Site(_, keep) => (None, Some(*keep), None),
             Destination::Dataset(name) => (
-                self.compute.dataset(name).map(|dataset| dataset.place.host),
+                self.compute.copies().dataset(name).map(|dataset| dataset.place.host),
                 None,
                 Some(name.clone()),
             ),
@@ -59,7 +59,7 @@ impl ComputeView<'_> {
         };
         let mut servers: Vec<_> = self
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| plan.selects(server))
             .collect();
         servers.retain(|server| rights.has_access_to(&server.profile.customer));
@@ -116,7 +116,7 @@ impl ComputeView<'_> {
             usual_duration_ms: last_duration.map(millis),
             slow_link: plan.is_slow,
             cycle_too_short: plan.is_cycle_too_short(),
-            without_servers: self.compute.is_without_servers(plan),
+            without_servers: self.compute.copies().is_without_servers(plan),
             at_site: self.servers_with_outdated_volume(plan, rights),
             last_run: plan
                 .open_run()
@@ -141,7 +141,7 @@ impl ComputeView<'_> {
         let at_least_a_minute = move |duration: Option<Duration>| {
             duration.unwrap_or_default().max(Duration::from_secs(60))
         };
-        let others = self.compute.plans().filter(|other| {
+        let others = self.compute.copies().plans().filter(|other| {
             is_listed(plan) && is_listed(other) && other.schedule.name != plan.schedule.name
         });
         let others: Vec<_> = others
@@ -187,7 +187,7 @@ impl ComputeView<'_> {
     pub(crate) fn run(self, run: &decide::Run) -> Run {
         let is_live = |id| {
             self.compute
-                .task(id)
+                .inventory().task(id)
                 .is_some_and(|task| task.end.is_none() && task.run() == Some(run.id))
         };
         let live = self.progress.iter().filter(|(task, _)| is_live(*task));
@@ -219,7 +219,7 @@ impl ComputeView<'_> {
             completed: run.tally.completed + run.tally.routine,
             failed: run.tally.failed,
             waiting: run.waiting.len(),
-            checking: self.compute.open_tasks().filter(is_check_of_run).count(),
+            checking: self.compute.inventory().open_tasks().filter(is_check_of_run).count(),
             failed_checks: run.tally.failed_restore_tests,
         }
     }
@@ -238,12 +238,12 @@ impl ComputeView<'_> {
             check: dataset.tests_each_backup,
             backups: self
                 .compute
-                .points()
+                .inventory().points()
                 .filter(|point| point.purpose == purpose)
                 .count(),
             repository: self
                 .compute
-                .repository(&dataset.name)
+                .copies().repository(&dataset.name)
                 .map(|state| DatasetRepository {
                     location: escape_for_display(&state.repository.location),
                     open: state.is_open,

@@ -41,7 +41,7 @@ impl ComputeView<'_> {
         let reason = self.why_fenced_by_majority(server);
         let fence = self
             .compute
-            .is_gateway_fence_armed(server.id)
+            .failover().is_gateway_fence_armed(server.id)
             .then_some(Fence::Gateway);
         Server {
             fence: fence.or(reason.as_ref().map(|_| Fence::Majority)),
@@ -61,7 +61,7 @@ impl ComputeView<'_> {
             },
             home_country: self
                 .compute
-                .home_country(server)
+                .servers().home_country(server)
                 .map(|country| country.to_string()),
             always_call: server
                 .profile
@@ -95,7 +95,7 @@ impl ComputeView<'_> {
             name: profile.name.clone(),
             customer: profile.customer.clone(),
             booted: state != ServerState::Unknown
-                && self.compute.state_of(server) == ServerPhase::Running,
+                && self.compute.inventory().state_of(server) == ServerPhase::Running,
             service: self.service(server, &state),
             off_network: off_network.map(|cause| cause.name().into()),
             move_warnings: self.move_warnings(server),
@@ -120,11 +120,11 @@ impl ComputeView<'_> {
             failover: self.failover(server),
             taken_over_by: self
                 .compute
-                .taken_over_by(server.id)
+                .sites().taken_over_by(server.id)
                 .map(|away| away.site.clone()),
             from_site: self
                 .compute
-                .source_server(server.id)
+                .sites().source_server(server.id)
                 .map(|source_server| source_server.site.clone()),
             endings: self.endings_without_output(server),
             host: self.host(server.place.host),
@@ -178,7 +178,7 @@ impl ComputeView<'_> {
 
     fn newest_open_task_id(self, server: &decide::Server) -> Option<String> {
         self.compute
-            .open_tasks()
+            .inventory().open_tasks()
             .rfind(|task| task.server() == Some(server.id))
             .map(|task| task.id.to_string())
     }
@@ -208,7 +208,7 @@ impl ComputeView<'_> {
         let network = nic
             .addresses
             .first()
-            .and_then(|address| self.compute.network(&address.network));
+            .and_then(|address| self.compute.networks().network(&address.network));
         let to_response = |address: &event::NicAddress| ServerAddress {
             network: address.network.clone(),
             address: address.address.to_string(),
@@ -229,7 +229,7 @@ impl ComputeView<'_> {
     ) -> Vec<String> {
         let plans = self
             .compute
-            .plans_of(server)
+            .copies().plans_of(server)
             .filter(|plan| is_of_kind(plan));
         plans.map(|plan| plan.schedule.name.clone()).collect()
     }
@@ -240,19 +240,19 @@ impl ComputeView<'_> {
         let replication_plans = |is_to_site: bool| {
             let replicating = self
                 .compute
-                .plans_of(server)
-                .filter(|plan| plan.is_replication() && self.compute.schedule_copies(plan, server));
+                .copies().plans_of(server)
+                .filter(|plan| plan.is_replication() && self.compute.copies().schedule_copies(plan, server));
             replicating.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let targets = BTreeSet::from_iter(
-            replication_plans(false).filter_map(|plan| self.compute.copy_host(plan, server)),
+            replication_plans(false).filter_map(|plan| self.compute.copies().copy_host(plan, server)),
         );
         let sites = BTreeSet::from_iter(replication_plans(true).filter_map(site_of));
-        let replica = self.compute.replicas(server).next_back();
+        let replica = self.compute.inventory().replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && replication_plans(false).next().is_none();
         let sent = sites
             .iter()
-            .filter_map(|site| Some((*site, self.compute.last_sent_to(site, server.id)?)));
+            .filter_map(|site| Some((*site, self.compute.sites().last_sent_to(site, server.id)?)));
         let sent = if is_only_at_sites {
             sent.max_by_key(|(_, point)| point.taken_at)
         } else {
@@ -277,10 +277,10 @@ impl ComputeView<'_> {
     fn shared_with(self, server: &decide::Server) -> Option<Vec<HostName>> {
         let hosts = self
             .compute
-            .sharing_hosts(server)
+            .inventory().sharing_hosts(server)
             .map(|at| self.host(at.host));
         self.compute
-            .is_shared(&server.place)
+            .inventory().is_shared(&server.place)
             .then(|| hosts.collect())
     }
 
@@ -293,7 +293,7 @@ impl ComputeView<'_> {
             pool: server.place.pool.clone(),
             kind: self
                 .compute
-                .pool(&server.place)
+                .inventory().pool(&server.place)
                 .map(|pool| pool.kind.name().into()),
             provisioned_bytes: usage.map(|usage| usage.provisioned_bytes),
             referenced_bytes: usage.and_then(|usage| usage.referenced_bytes),

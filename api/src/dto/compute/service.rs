@@ -57,21 +57,21 @@ impl<'a> ComputeView<'a> {
     /// ended. A server that its gateway keeps on the network is shown as its host reports it.
     fn may_be_unplugged(self, server: &decide::Server) -> bool {
         let is_reported_by_host =
-            || self.compute.is_kept_by_gateway(server) && self.health_of(server).is_some();
+            || self.compute.failover().is_kept_by_gateway(server) && self.health_of(server).is_some();
         server.is_on
             && self.is_stale_for(server)
-            && self.compute.is_leased(server)
-            && self.compute.has_lease(server)
+            && self.compute.failover().is_leased(server)
+            && self.compute.failover().has_lease(server)
             && !is_reported_by_host()
     }
 
     fn is_stale_for(self, server: &decide::Server) -> bool {
-        self.compute.lease_length(server.place.host) < self.staleness
+        self.compute.failover().lease_length(server.place.host) < self.staleness
     }
 
     /// Whether a server answers on the phones' network, unless the log may be behind on that.
     pub(super) fn answers_standbys(self, server: &decide::Server) -> Option<bool> {
-        let answer = self.compute.probe_answer_of(server.id)?;
+        let answer = self.compute.networks().probe_answer_of(server.id)?;
         if self.is_stale_for(server) {
             None
         } else {
@@ -82,9 +82,9 @@ impl<'a> ComputeView<'a> {
     /// The state that users see: that of the log, unless the server's host sees that it does not
     /// serve.
     pub(crate) fn displayed_state(self, server: &decide::Server) -> ServerState {
-        let state = self.compute.state_of(server);
+        let state = self.compute.inventory().state_of(server);
         let host_answers = self.is_active(server.place.host)
-            && self.compute.capabilities_of(server.place.host).is_ok();
+            && self.compute.inventory().capabilities_of(server.place.host).is_ok();
         // The state is unknown while the host does not answer, unless a running task determines it,
         // or the server answers its standbys.
         if (!host_answers || self.may_be_unplugged(server))
@@ -129,7 +129,7 @@ impl<'a> ComputeView<'a> {
             }
             // The host has not checked the server since this start.
             (ServerPhase::Running, Some(_))
-                if !is_current && self.compute.required_check(server).is_some() =>
+                if !is_current && self.compute.inventory().required_check(server).is_some() =>
             {
                 ServerState::Starting
             }

@@ -53,27 +53,27 @@ impl<'a> ComputeView<'a> {
         let name = &state.site.name;
         let plans = || {
             self.compute
-                .plans()
+                .copies().plans()
                 .filter(|plan| site_of(plan) == Some(name))
         };
         let sent_at = |server: &Server| {
             self.compute
-                .last_sent_to(name, server.id)
+                .sites().last_sent_to(name, server.id)
                 .map(|point| point.taken_at)
         };
         let is_taken_over = |server: &Server| {
             self.compute
-                .taken_over_by(server.id)
+                .sites().taken_over_by(server.id)
                 .is_some_and(|away| away.site == *name)
         };
         let is_concerned = |server: &&Server| {
             is_taken_over(server)
                 || sent_at(server).is_some()
-                || plans().any(|plan| self.compute.schedule_copies(plan, server))
+                || plans().any(|plan| self.compute.copies().schedule_copies(plan, server))
         };
         let servers = self
             .compute
-            .servers()
+            .inventory().servers()
             .filter(is_concerned)
             .map(|server| SiteServer {
                 id: server.id.to_string(),
@@ -99,7 +99,7 @@ impl<'a> ComputeView<'a> {
             jobs: plans().map(|plan| plan.schedule.name.clone()).collect(),
             newest_point_at: self
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter_map(sent_at)
                 .max()
                 .map(Time::from),
@@ -128,7 +128,7 @@ impl<'a> ComputeView<'a> {
             keep_days: Some(policy.keep_days),
             invited_until: invited_until.map(Time::from),
             quota_bytes: policy.quota_bytes,
-            used_bytes: Some(self.compute.bytes_of_source(&site.name)),
+            used_bytes: Some(self.compute.copies().bytes_of_source(&site.name)),
             newest_point_at: newest_points()
                 .map(|point| point.taken_at)
                 .max()
@@ -142,11 +142,11 @@ impl<'a> ComputeView<'a> {
     }
 
     fn server_of_source(self, newest: &event::RecoveryPoint, policy: &SourcePolicy) -> SiteServer {
-        let source_spec = self.compute.spec_at_source(newest);
-        let lost = self.compute.lost_in_takeover(&source_spec, policy);
-        let points = || self.compute.points_from_site(newest.server);
-        let local_server = self.compute.server(newest.server);
-        let reported = self.compute.reported_state_of(newest.server);
+        let source_spec = self.compute.failover().spec_at_source(newest);
+        let lost = self.compute.servers().lost_in_takeover(&source_spec, policy);
+        let points = || self.compute.sites().points_from_site(newest.server);
+        let local_server = self.compute.inventory().server(newest.server);
+        let reported = self.compute.sites().reported_state_of(newest.server);
         SiteServer {
             id: newest.server.to_string(),
             name: source_spec.name,
@@ -173,15 +173,15 @@ impl<'a> ComputeView<'a> {
                 network: source_network.clone(),
                 to: self
                     .compute
-                    .network(network)
+                    .networks().network(network)
                     .map(|network| network.name.clone()),
             });
         let mut networks = Vec::from_iter(mapped);
         for spec in self
             .newest_points_of(source)
-            .map(|point| self.compute.spec_at_source(point))
+            .map(|point| self.compute.failover().spec_at_source(point))
         {
-            let unmapped = self.compute.unmapped_networks(&spec, policy).into_iter();
+            let unmapped = self.compute.failover().unmapped_networks(&spec, policy).into_iter();
             networks.extend(unmapped.map(|name| SiteNetwork {
                 network: name.to_owned(),
                 to: None,
@@ -194,20 +194,20 @@ impl<'a> ComputeView<'a> {
 
     /// The recovery points that this cluster keeps for a source cluster.
     pub(crate) fn points_of_source(self, source: &str, policy: &SourcePolicy) -> SitePoints {
-        let of_server = |(server, _): (ServerId, _)| self.compute.held_points(server, policy);
-        let mut points = Vec::from_iter(self.compute.servers_of_source(source).flat_map(of_server));
+        let of_server = |(server, _): (ServerId, _)| self.compute.copies().held_points(server, policy);
+        let mut points = Vec::from_iter(self.compute.sites().servers_of_source(source).flat_map(of_server));
         points.sort_by_key(|(point, _)| point.taken_at);
         let items = points.iter().rev().map(|(point, until)| SitePoint {
             id: point.id.to_string(),
             site: source.to_owned(),
-            server: ServerName::new(point.server, &self.compute.spec_at_source(point).name),
+            server: ServerName::new(point.server, &self.compute.failover().spec_at_source(point).name),
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             held_until: Time::from(*until),
             check: self.restore_test_result(point).map(|check| check.state),
         });
         let quota_bytes = policy.quota_bytes;
-        let used_bytes = self.compute.bytes_of_source(source);
+        let used_bytes = self.compute.copies().bytes_of_source(source);
         SitePoints {
             quota_bytes,
             used_bytes,
@@ -225,7 +225,7 @@ impl<'a> ComputeView<'a> {
             mut points,
         } = inventory;
         points.sort_by_key(|point| point.taken_at);
-        let name = |point: &PointAtSite| match self.compute.server(point.server) {
+        let name = |point: &PointAtSite| match self.compute.inventory().server(point.server) {
             Some(server) => server.profile.name.clone(),
             None => escape_for_display(&format!("{:.64}", point.name)),
         };

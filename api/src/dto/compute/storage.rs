@@ -11,7 +11,7 @@ use super::{ComputeView, cause, escape_for_display, hosts_for_servers};
 
 impl ComputeView<'_> {
     pub(crate) fn storage(self, host: HostId, spaces: &[Space]) -> HostStorage {
-        let capabilities = self.compute.host(host).map(|known| &known.capabilities);
+        let capabilities = self.compute.inventory().host(host).map(|known| &known.capabilities);
         let pools = capabilities
             .into_iter()
             .flat_map(|capabilities| &capabilities.pools)
@@ -23,7 +23,7 @@ impl ComputeView<'_> {
                     location: escape_for_display(&pool.location),
                     total_bytes: space.map(|space| space.total_bytes),
                     free_bytes: space.map(|space| space.free_bytes),
-                    nearly_full: self.compute.is_nearly_full(&PoolRef {
+                    nearly_full: self.compute.inventory().is_nearly_full(&PoolRef {
                         host,
                         pool: pool.name.clone(),
                     }),
@@ -45,7 +45,7 @@ impl ComputeView<'_> {
             active: self.is_active(host),
             missing: self
                 .compute
-                .missing_for_containers(host)
+                .inventory().missing_for_containers(host)
                 .as_ref()
                 .map(shown_prerequisite),
             virtualization: capabilities
@@ -63,13 +63,13 @@ impl ComputeView<'_> {
             pools: pools.collect(),
             awaited_pools: self
                 .compute
-                .awaited_pools(host)
+                .failover().awaited_pools(host)
                 .iter()
                 .map(|pool| escape_for_display(&pool.name))
                 .collect(),
             servers: self
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| server.place.host == host)
                 .count(),
         }
@@ -93,7 +93,7 @@ impl ComputeView<'_> {
     /// Lists the templates of all hosts. `this_host` handles the request.
     pub(crate) fn templates(self, this_host: HostId) -> TemplateList {
         let host_capabilities = hosts_for_servers(self.views)
-            .filter_map(|host| self.compute.capabilities_of(host).ok());
+            .filter_map(|host| self.compute.inventory().capabilities_of(host).ok());
         let mut templates: Vec<_> = host_capabilities
             .flat_map(|capabilities| &capabilities.templates)
             .collect();
@@ -107,7 +107,7 @@ impl ComputeView<'_> {
         });
         templates.dedup_by_key(|template| (template.name.clone(), template.engine));
         let is_ready = hosts_for_servers(self.views)
-            .any(|host| self.compute.missing_for_containers(host).is_none());
+            .any(|host| self.compute.inventory().missing_for_containers(host).is_none());
         TemplateList {
             total: templates.len(),
             items: templates.into_iter().map(template).collect(),
@@ -117,7 +117,7 @@ impl ComputeView<'_> {
                 None
             } else {
                 self.compute
-                    .missing_for_containers(this_host)
+                    .inventory().missing_for_containers(this_host)
                     .as_ref()
                     .map(shown_prerequisite)
             },

@@ -87,7 +87,7 @@ impl<'a> ComputeView<'a> {
                 .map_or(TaskState::Running, |(_, ending)| ending.name().into()),
             cleaning_up: self
                 .compute
-                .leftovers()
+                .inventory().leftovers()
                 .any(|(_, left_by)| left_by == Some(task.id)),
             can_cancel: can_cancel(task),
             automatic: task.is_failover(),
@@ -117,7 +117,7 @@ impl<'a> ComputeView<'a> {
             wait,
             idle: self.idle_wait(task),
             overdue: is_overdue(task),
-            awaits_phones: self.compute.awaits_phones(task, self.now),
+            awaits_phones: self.compute.servers().awaits_phones(task, self.now),
             phones_back: self.phones_back(task),
             done_bytes: progress
                 .map(|progress| progress.done_bytes)
@@ -143,7 +143,7 @@ impl<'a> ComputeView<'a> {
             fenced: fenced_clients(task),
             pause_ms: task.pause_millis_on_arrival().filter(|millis| *millis != 0),
             answers_sip: task.output_of(Step::Try).map(Output::has_answered),
-            answers_strangers: if self.compute.all_hosts_know_phone_route() {
+            answers_strangers: if self.compute.inventory().all_hosts_know_phone_route() {
                 answers_unknown_sources(task)
             } else {
                 None
@@ -166,12 +166,12 @@ impl<'a> ComputeView<'a> {
         task.run().and_then(|_| match task.repository {
             Some(_) => self
                 .compute
-                .points_of(task.server()?)
+                .inventory().points_of(task.server()?)
                 .iter()
                 .find(|point| point.id == task.point()),
             None => self
                 .compute
-                .point(task.server()?, task.point(), task.work.target()?),
+                .inventory().point(task.server()?, task.point(), task.work.target()?),
         })
     }
 
@@ -180,7 +180,7 @@ impl<'a> ComputeView<'a> {
         let subject = task.subject.as_ref()?;
         let name = self
             .compute
-            .server(subject.id)
+            .inventory().server(subject.id)
             .map_or(&subject.name, |server| &server.profile.name);
         Some(ServerName::new(subject.id, name))
     }
@@ -188,7 +188,7 @@ impl<'a> ComputeView<'a> {
     /// Why a running task makes no progress, if the cluster's state shows a reason.
     fn waiting_reason(self, task: &decide::Task) -> Option<(TaskWait, String)> {
         task.step()?;
-        if let Some(host) = self.compute.host_with_blocking_leftover(task) {
+        if let Some(host) = self.compute.inventory().host_with_blocking_leftover(task) {
             return Some(describe_wait_for_host(
                 WaitCode::OlderCopy,
                 self.host_name(host),
@@ -207,8 +207,8 @@ impl<'a> ComputeView<'a> {
     /// the task waits for them.
     pub(super) fn phones_back(self, task: &decide::Task) -> Option<PhonesBack> {
         let live_count = || {
-            let server = self.compute.server(task.server()?)?;
-            if !self.compute.awaits_phones(task, self.now) {
+            let server = self.compute.inventory().server(task.server()?)?;
+            if !self.compute.servers().awaits_phones(task, self.now) {
                 return None;
             }
             self.health_of(server)
@@ -231,7 +231,7 @@ impl<'a> ComputeView<'a> {
         let deadline = task.deadline?.into();
         let health = task
             .server()
-            .and_then(|id| self.health_of(self.compute.server(id)?));
+            .and_then(|id| self.health_of(self.compute.inventory().server(id)?));
         Some(IdleWait {
             deadline,
             calls: health.and_then(|health| health.service.calls),

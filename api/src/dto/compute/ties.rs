@@ -22,10 +22,10 @@ const COPY_KINDS: [(TieKind, &str, &str); 4] = [
 
 impl ComputeView<'_> {
     pub(super) fn ties(self, host: HostId) -> Vec<HostTie> {
-        let ties = self.compute.ties_of(host);
+        let ties = self.compute.failover().ties_of(host);
         let copies = ties.copies.iter().map(|point| {
             let kind = match point.purpose {
-                _ if self.compute.is_unexamined(point) => TieKind::LeftBehind,
+                _ if self.compute.copies().is_unexamined(point) => TieKind::LeftBehind,
                 SnapshotPurpose::Diverged => TieKind::LeftBehind,
                 SnapshotPurpose::Backup(_) => TieKind::Backups,
                 SnapshotPurpose::Labelled(_) | SnapshotPurpose::Deleted => TieKind::Snapshots,
@@ -34,7 +34,7 @@ impl ComputeView<'_> {
                 | SnapshotPurpose::Base(_)
                 | SnapshotPurpose::SentToSite(_) => TieKind::RecoveryPoints,
             };
-            (kind, self.compute.subject_of(point).name)
+            (kind, self.compute.copies().subject_of(point).name)
         });
         let volumes = ties
             .abandoned

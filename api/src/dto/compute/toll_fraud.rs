@@ -11,27 +11,27 @@ use super::ComputeView;
 impl ComputeView<'_> {
     fn toll_gap(self, server: &Server) -> Option<TollGap> {
         self.compute
-            .toll_gap(server, self.hosting.views.settings.current())
+            .servers().toll_gap(server, self.hosting.views.settings.current())
     }
 
     pub(super) fn toll_fraud(self, server: &Server) -> TollFraudProtection {
         let gap = self.toll_gap(server);
         let stop = server.profile.toll_stop();
         let configured_prefixes = server.profile.trunk_prefixes();
-        let mut learned_prefixes = self.compute.trunk_prefixes(server);
+        let mut learned_prefixes = self.compute.servers().trunk_prefixes(server);
         learned_prefixes.retain(|prefix| !configured_prefixes.contains(prefix));
         TollFraudProtection {
             gap: gap.map(|gap| gap.name().into()),
             detail: gap.map(|gap| gap.reason().to_owned()),
             home_source: self
                 .compute
-                .home_country_with_source(server)
+                .servers().home_country_with_source(server)
                 .map(|(_, source)| source.name().into()),
             trunk_prefixes: configured_prefixes.to_vec(),
             learned_prefixes,
             unreadable_calls: self
                 .compute
-                .dialling(server.id)
+                .servers().dialling(server.id)
                 .map_or(0, |dialling| dialling.unreadable),
             stopped: stop
                 .iter()
@@ -51,7 +51,7 @@ impl ComputeView<'_> {
             server.is_on && has_trunks && !server.profile.is_home_only() && sees(server)
         };
         let mut by_gap = BTreeMap::<TollGap, Vec<String>>::new();
-        for server in self.compute.servers().filter(may_call) {
+        for server in self.compute.inventory().servers().filter(may_call) {
             if let Some(gap) = self.toll_gap(server) {
                 by_gap
                     .entry(gap)

@@ -80,9 +80,9 @@ pub(crate) fn with_rows(
     report: MonthUsage,
     rows: &[ServerUsage],
 ) -> MonthUsage {
-    let book = compute.usage();
+    let book = compute.customers().usage();
     let downtime_of = |row: &ServerUsage| {
-        compute.downtime(calendar_month, &row.subject.customer, row.subject.id, now)
+        compute.servers().downtime(calendar_month, &row.subject.customer, row.subject.id, now)
     };
     let sum = |rows: &[ServerUsage]| {
         rows.iter()

@@ -72,7 +72,7 @@ pub(super) async fn take_search_parameters(
             context.now(),
         ),
         until: None,
-        recovered_at: context.view(|views| views.compute.recovered_at()),
+        recovered_at: context.view(|views| views.compute.copies().recovered_at()),
     };
     let mut query = Query::oldest_first_from(LogIndex::new(1), filter);
     match since.map(|text| parse_at("since", &text)).transpose()? {

@@ -59,7 +59,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
         let host_name = ComputeView::new(&views, views.last_accepted_at()).host(host);
         let pools = views
             .compute
-            .host(host)
+            .inventory().host(host)
             .map(|known| known.capabilities.pools.clone())
             .unwrap_or_default();
         let answer = PoolAdoption {
@@ -67,7 +67,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
             host: host_name,
             ..PoolAdoption::default()
         };
-        (answer, pools, views.compute.awaited_pools(host).to_vec())
+        (answer, pools, views.compute.failover().awaited_pools(host).to_vec())
     };
     if let Some(pool) = pools.iter().find(|pool| is_pool_at_path(pool, &path)) {
         return respond::json(
@@ -137,11 +137,11 @@ async fn fetch_stored_servers(
         host: named_or_local_host(&app, host)?,
         pool,
     };
-    if app.ports.reads.views().compute.pool(&place).is_none() {
+    if app.ports.reads.views().compute.inventory().pool(&place).is_none() {
         return Err(Refused::NotFound("pool", place.pool).into());
     }
     // Reading an image in Ceph means mounting it, so read only the one that the path names.
-    let is_shared = app.ports.reads.views().compute.is_shared(&place);
+    let is_shared = app.ports.reads.views().compute.inventory().is_shared(&place);
     let image_pool_name = if is_shared {
         ServerId::parse(call.path_value("id")).map(|id| image_pool(&place.pool, id))
     } else {
@@ -159,12 +159,12 @@ async fn fetch_stored_servers(
         .map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
     let is_known_to_cluster =
-        |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
+        |id: ServerId| compute.inventory().server(id).is_some() || !compute.inventory().points_of(id).is_empty();
     holdings.retain(|stored| !(is_shared && is_known_to_cluster(stored.server)));
     holdings.retain(|stored| {
-        compute.source_server(stored.server).is_none()
+        compute.sites().source_server(stored.server).is_none()
             && compute
-                .images()
+                .inventory().images()
                 .all(|added| added.image.id.snapshot().0 != stored.server)
     });
     Ok((place, holdings))
@@ -217,31 +217,31 @@ impl<'a> AdoptionCandidate<'a> {
     fn spec_in_log(self) -> Option<&'a ServerSpec> {
         let listed = self
             .compute
-            .points_of(self.stored.server)
+            .inventory().points_of(self.stored.server)
             .last()
             .map(|point| &point.profile);
         self.compute
-            .server(self.stored.server)
+            .inventory().server(self.stored.server)
             .map(|server| &server.profile)
             .or(listed)
     }
 
     fn is_known(self) -> bool {
-        self.compute.server(self.stored.server).is_some()
+        self.compute.inventory().server(self.stored.server).is_some()
     }
 
     /// Whether the pool has a volume that the cluster is neither removing nor testing.
     fn has_volume(self) -> bool {
         let mut leftover = self
             .compute
-            .leftovers()
+            .inventory().leftovers()
             .map(|(leftover, _)| leftover)
             .filter(|leftover| leftover.server == self.stored.server);
         self.stored.copies.iter().any(|copy| copy.point.is_none())
             && leftover.all(|leftover| matches!(leftover.remains, LeftoverKind::Snapshot(_)))
             && self
                 .compute
-                .open_tasks()
+                .inventory().open_tasks()
                 .all(|task| task.id.get() != self.stored.server.get())
     }
 
@@ -249,7 +249,7 @@ impl<'a> AdoptionCandidate<'a> {
     fn has_old_volume(self) -> bool {
         let elsewhere = self
             .compute
-            .server(self.stored.server)
+            .inventory().server(self.stored.server)
             .filter(|server| server.place.host != self.place.host);
         elsewhere.is_some() && self.has_volume()
     }
@@ -258,15 +258,15 @@ impl<'a> AdoptionCandidate<'a> {
     fn new_copies(self) -> impl Iterator<Item = (RecoveryPointId, &'a StoredCopy)> {
         let is_new = move |id: RecoveryPointId| {
             self.compute
-                .point(self.stored.server, id, self.place)
+                .inventory().point(self.stored.server, id, self.place)
                 .is_none()
                 && self
                     .compute
-                    .leftovers()
+                    .inventory().leftovers()
                     .all(|(leftover, _)| leftover.remains != LeftoverKind::Snapshot(id))
                 && self
                     .compute
-                    .open_tasks()
+                    .inventory().open_tasks()
                     .all(|task| task.point() != id && task.second_snapshot_id() != id)
         };
         self.stored
@@ -307,14 +307,14 @@ impl<'a> AdoptionCandidate<'a> {
             .and_then(|name| name.trim().split('.').next());
         let label = label
             .map(str::to_ascii_lowercase)
-            .filter(|name| is_valid_name(name) && self.compute.server_named(name).is_none());
+            .filter(|name| is_valid_name(name) && self.compute.inventory().server_named(name).is_none());
         label.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.stored.server.to_string()))
     }
 
     fn network(self, recorded: &ManifestAddress) -> HoldingNetwork {
         let holds_address = self
             .compute
-            .networks()
+            .networks().all()
             .any(|network| network.range.contains(&recorded.address.addr()));
         HoldingNetwork {
             // Check the name, since users paste it into a shell.
@@ -325,7 +325,7 @@ impl<'a> AdoptionCandidate<'a> {
             },
             range: recorded.address.trunc().to_string(),
             gateway: recorded.gateway.map(|gateway| gateway.to_string()),
-            exists: holds_address || self.compute.network(&recorded.network).is_some(),
+            exists: holds_address || self.compute.networks().network(&recorded.network).is_some(),
         }
     }
 
@@ -357,7 +357,7 @@ impl<'a> AdoptionCandidate<'a> {
     /// The new copies, the oldest first. One without a manifest gets `default_spec`.
     fn copies(self, default_spec: &ServerSpec, cluster: ClusterId) -> Vec<FoundRecoveryPoint> {
         let manifests = Manifests {
-            compute: self.compute,
+            servers: self.compute.servers(),
             cluster,
         };
         let found = self.new_copies().map(
@@ -467,7 +467,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let copies = {
         let compute = &app.ports.reads.views().compute;
         spec = compute
-            .server(stored.server)
+            .inventory().server(stored.server)
             .map_or(spec, |server| server.profile.clone());
         AdoptionCandidate {
             compute,
@@ -514,7 +514,7 @@ fn count_listed(
     let mut listed = HoldingAdopted::default();
     for point in copies
         .iter()
-        .filter_map(|copy| compute.point(copy.server, copy.point, place))
+        .filter_map(|copy| compute.inventory().point(copy.server, copy.point, place))
     {
         if let SnapshotPurpose::Backup(dataset) = &point.purpose {
             listed.backups += 1;

@@ -88,12 +88,12 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
         let not_found = || Refused::NotFound("virtual server", server_access.server().to_string());
         let server = views
             .compute
-            .server(server_access.server())
+            .inventory().server(server_access.server())
             .ok_or_else(not_found)?;
         (
             server.place.pool.clone(),
             Manifests {
-                compute: &views.compute,
+                servers: views.compute.servers(),
                 cluster,
             }
             .of_server(server),
@@ -122,7 +122,7 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
         let id = find_point(&views, rights, id_prefix)?;
         let server = views
             .compute
-            .points()
+            .inventory().points()
             .find(|point| point.id == id)
             .map(|point| point.server.to_string());
         find_readable_point(&views, rights, &server.unwrap_or_default(), &id.to_string())?
@@ -142,7 +142,7 @@ async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, 
         let views = server_access.app.ports.reads.views();
         Box::new(
             Manifests {
-                compute: &views.compute,
+                servers: views.compute.servers(),
                 cluster,
             }
             .of_point(&point),
@@ -370,7 +370,7 @@ pub(super) fn settings_not_kept_by_task(
         .task
         .as_deref()
         .and_then(TaskId::parse)
-        .and_then(|task| compute.task(task));
+        .and_then(|task| compute.inventory().task(task));
     task.and_then(|task| task.profile.as_ref())
         .map(|created| settings_not_kept(requested, created, is_owner_chosen))
         .unwrap_or_default()
@@ -411,12 +411,12 @@ async fn fill_volume(
 ) -> Result<ImportResult, ApiError> {
     let found = {
         let compute = &call.app.ports.reads.views().compute;
-        compute.task(task).and_then(|task| {
+        compute.inventory().task(task).and_then(|task| {
             Some((
                 task.subject.clone()?,
                 task.at.clone(),
                 task.epoch,
-                compute.import_limit(task),
+                compute.customers().import_limit(task),
             ))
         })
     };

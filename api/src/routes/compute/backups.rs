@@ -94,10 +94,10 @@ async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let sees_all = call.rights()?.has_access_to_all();
     context.json(&context.view(|views| {
         let is_visible =
-            |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
+            |dataset: &&Dataset| sees_all || views.compute.copies().repository(&dataset.name).is_none();
         let items = views
             .compute
-            .datasets()
+            .copies().datasets()
             .filter(is_visible)
             .map(|dataset| ComputeView::new(views, now).dataset(dataset));
         List::whole(items.collect(), views.applied(), now)
@@ -109,7 +109,7 @@ pub(super) fn first_pool(app: &App, host: HostId) -> String {
     let views = app.ports.reads.views();
     views
         .compute
-        .host(host)
+        .inventory().host(host)
         .and_then(|known| Some(known.capabilities.pools.first()?.name.clone()))
         .unwrap_or_default()
 }
@@ -205,7 +205,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        if let Some(name) = dataset.as_deref().filter(|name| views.compute.dataset(name).is_none()) {
+        if let Some(name) = dataset.as_deref().filter(|name| views.compute.copies().dataset(name).is_none()) {
             let advice = RefusalText::advised(
                 format!("there is no dataset {}", super::quoted(name)),
                 "`palisade backup dataset list` shows them",
@@ -214,15 +214,15 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         }
         // A name refers to the existing server of that name. If there is none, it refers to deleted
         // servers of that name, since backups outlive their server.
-        let existing_server = server.as_deref().and_then(|name_or_id| views.compute.server(super::find_server(views, rights, name_or_id).ok()?));
+        let existing_server = server.as_deref().and_then(|name_or_id| views.compute.inventory().server(super::find_server(views, rights, name_or_id).ok()?));
         let is_of_server = |point: &RecoveryPoint, name_or_id: &String| match existing_server {
-            Some(existing_server) => views.compute.is_point_of_server(point, existing_server),
-            None => views.compute.is_of_deleted_server_named(point, name_or_id) || ServerId::parse(name_or_id) == Some(point.server),
+            Some(existing_server) => views.compute.copies().is_point_of_server(point, existing_server),
+            None => views.compute.copies().is_of_deleted_server_named(point, name_or_id) || ServerId::parse(name_or_id) == Some(point.server),
         };
-        let mut backups: Vec<_> = views.compute.points().filter(|point| rights.has_access_to(&point.profile.customer)).collect();
+        let mut backups: Vec<_> = views.compute.inventory().points().filter(|point| rights.has_access_to(&point.profile.customer)).collect();
         backups.retain(|point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|wanted| wanted == name)));
         backups.retain(|point| server.as_ref().is_none_or(|name_or_id| is_of_server(point, name_or_id)));
-        backups.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
+        backups.sort_by_cached_key(|point| Reverse((views.compute.copies().facts(point).map(|facts| facts.order), point.taken_at)));
         let compute_view = ComputeView::new(views, now);
         Ok(paginate(&call.pages, compute_view, backups, page, |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| compute_view.point(point)))
     })?)
@@ -277,7 +277,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         .reads
         .views()
         .compute
-        .points()
+        .inventory().points()
         .find(|candidate| candidate.id == point)
         .map(|candidate| candidate.profile.clone());
     let command = match (

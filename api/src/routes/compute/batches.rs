@@ -63,7 +63,7 @@ fn find_servers(call: &Call, name_or_id: &[String]) -> Result<Vec<ServerId>, Api
     let views = call.app.ports.reads.views();
     let visible_servers = views
         .compute
-        .servers()
+        .inventory().servers()
         .filter(|server| rights.has_access_to(&server.profile.customer));
     let ids_by_name =
         BTreeMap::from_iter(visible_servers.map(|server| (&server.profile.name, server.id)));
@@ -139,7 +139,7 @@ async fn start_batch(mut call: Call) -> Result<Response, ApiError> {
     let views = app.ports.reads.views();
     let batch = views
         .compute
-        .batches()
+        .inventory().batches()
         .rfind(|batch| batch.command == write.id);
     let batch =
         batch.ok_or_else(|| Refused::NotFound("batch of the request", write.id.to_string()))?;
@@ -230,10 +230,10 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
         let server = find_server(views, rights, server_name)?;
         let compute = &views.compute;
         let task = compute
-            .batch(batch_from_path(&call, views)?)
-            .and_then(|batch| compute.update_task_in(batch, server));
+            .inventory().batch(batch_from_path(&call, views)?)
+            .and_then(|batch| compute.inventory().update_task_in(batch, server));
         let run = task
-            .filter(|task| compute.snapshot_before(task).is_some())
+            .filter(|task| compute.tasks().snapshot_before(task).is_some())
             .and_then(Task::command_run);
         let run = run
             .ok_or_else(|| Refused::NotFound("output of the update of", server_name.to_owned()))?;
@@ -275,7 +275,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let visible = views
             .compute
-            .batches()
+            .inventory().batches()
             .rev()
             .filter(|batch| batch.is_shown_to(rights));
         let rows = visible.map(|batch| {
@@ -293,7 +293,7 @@ fn batch_from_path(call: &Call, views: &ReadModels) -> Result<BatchId, ApiError>
     let rights = call.rights()?;
     let visible = views
         .compute
-        .batches()
+        .inventory().batches()
         .filter(|batch| batch.is_shown_to(rights));
     find_by_prefix(
         "batch",
@@ -307,7 +307,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let page = requested_page(&call)?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let batch = views.compute.batch(batch_from_path(&call, views)?);
+        let batch = views.compute.inventory().batch(batch_from_path(&call, views)?);
         Ok::<_, ApiError>(
             batch.map(|batch| ComputeView::new(views, now).batch(batch, &call.pages, page)),
         )

@@ -147,7 +147,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let mut rows = Vec::from_iter(
             views
                 .compute
-                .certificates()
+                .networks().certificates()
                 .filter_map(|certificate| visible_certificate(certificate, rights, now)),
         );
         rows.retain(|certificate| {
@@ -177,7 +177,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     let found =
-        context.view(|views| visible_certificate(views.compute.certificate(&name)?, rights, now));
+        context.view(|views| visible_certificate(views.compute.networks().certificate(&name)?, rights, now));
     context.json(&found.ok_or(Refused::NotFound("certificate for", name))?)
 }
 
@@ -205,7 +205,7 @@ async fn submit_for_name(
 
 async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
     let context = read_present(&mut call).await?;
-    let settings = context.view(|views| views.compute.acme().map(|acme| acme.settings.clone()));
+    let settings = context.view(|views| views.compute.networks().acme().map(|acme| acme.settings.clone()));
     context.json(&settings.map_or_else(
         Acme::default,
         |AcmeSettings {
@@ -265,7 +265,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
             .reads
             .views()
             .compute
-            .acme()
+            .networks().acme()
             .is_some_and(was_inside);
     let [directory_ca, dns_hook] =
         [directory_ca, dns_hook].map(|value| value.filter(|text| !text.is_empty()));
@@ -296,7 +296,7 @@ async fn show_names(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let names = context.view(|views| {
         let is_visible = views.accounts.has_customer(&customer) && rights.has_access_to(&customer);
-        is_visible.then(|| views.compute.certificate_names(&customer).to_vec())
+        is_visible.then(|| views.compute.networks().certificate_names(&customer).to_vec())
     });
     context.json(&CertificateNames {
         names: names.ok_or(Refused::NotFound("customer", customer))?,

@@ -120,7 +120,7 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
     let page = page::parse(page, per)?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let mut blocks = CustomerView::new(views, &customer, now).blocks();
+        let mut blocks = CustomerView::new(views.protection_views(), &customer, now).blocks();
         blocks.retain(|block| offices.is_none_or(|wanted| block.has_phones == wanted));
         let show = |block: projections::read::CustomerBlock<'_>| {
             customer_block(&block, context.country_of(block.row.address))
@@ -162,7 +162,7 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let here = local_facts(&call.app, address);
     let now = context.now();
     context.json(&context.view(|views| {
-        let view = CustomerView::new(views, &customer, now);
+        let view = CustomerView::new(views.protection_views(), &customer, now);
         let ruling = view.ruling(address, &here);
         customer_address(
             &customer,
@@ -198,7 +198,7 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let entries = views
             .compute
-            .lists_of(&customer)
+            .customers().lists_of(&customer)
             .entries(now)
             .filter(|(_, entry)| entry.list == list);
         paginate(
@@ -242,7 +242,7 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     if list == AddressList::Deny {
         let now = call.app.ports.reads.now();
         let views = call.app.ports.reads.views();
-        let protection = CustomerView::new(&views, &customer, now);
+        let protection = CustomerView::new(views.protection_views(), &customer, now);
         harm::check(
             harm::of_dropping_at(&networks, |address| protection.known_sources_of(address)),
             call.is_confirmed,
@@ -286,7 +286,7 @@ async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
     context.json(&context.view(|views| {
         customer_countries(
-            &views.compute.lists_of(&customer).geo,
+            &views.compute.customers().lists_of(&customer).geo,
             views.settings.current().geo_database.is_some(),
         )
     }))

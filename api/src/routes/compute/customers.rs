@@ -116,7 +116,7 @@ async fn submit_and_wait(call: Call, command: CustomerCommand) -> Result<Respons
     let views = app.ports.reads.views();
     let names = |matches_phase: &dyn Fn(ServerPhase) -> bool| {
         let matching = servers_of(&views, &name)
-            .filter(|server| matches_phase(views.compute.state_of(server)));
+            .filter(|server| matches_phase(views.compute.inventory().state_of(server)));
         matching.map(|server| server.profile.name.clone()).collect()
     };
     let changed = CustomerChanged {
@@ -144,6 +144,6 @@ async fn submit_and_wait(call: Call, command: CustomerCommand) -> Result<Respons
 fn servers_of<'a>(views: &'a ReadModels, customer: &'a str) -> impl Iterator<Item = &'a Server> {
     views
         .compute
-        .servers()
+        .inventory().servers()
         .filter(move |server| server.profile.customer == customer)
 }

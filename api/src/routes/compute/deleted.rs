@@ -69,7 +69,7 @@ fn find_server(
     let visible = || {
         views
             .compute
-            .kept_servers()
+            .customers().kept_servers()
             .filter(|kept| rights.has_access_to(&kept.server.profile.customer))
     };
     let last = visible()
@@ -102,7 +102,7 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let visible = views
             .compute
-            .kept_servers()
+            .customers().kept_servers()
             .filter(|kept| rights.has_access_to(&kept.server.profile.customer));
         let mut kept_servers = Vec::from_iter(visible);
         let compute_view = ComputeView::new(views, now);
@@ -136,7 +136,7 @@ async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
 fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> {
     views
         .compute
-        .kept_customers()
+        .customers().kept_customers()
         .rev()
         .filter(|customer| customer.stage == CustomerStage::Removed)
 }
@@ -206,12 +206,12 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let is_done = |views: &ReadModels| {
         views
             .compute
-            .kept_customers()
+            .customers().kept_customers()
             .all(|customer| customer.removed_at != kept_customer.removed_at)
             && kept_customer
                 .servers
                 .keys()
-                .filter_map(|id| views.compute.server(*id))
+                .filter_map(|id| views.compute.inventory().server(*id))
                 .all(|server| has_settled_power_state(views, server))
     };
     waiting::until(&app, max_wait, is_done).await;
@@ -219,11 +219,11 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let restored_servers = kept_customer
         .servers
         .keys()
-        .filter_map(|id| views.compute.server(*id));
+        .filter_map(|id| views.compute.inventory().server(*id));
     let left_out = kept_customer
         .servers
         .keys()
-        .filter_map(|id| views.compute.kept_server(*id));
+        .filter_map(|id| views.compute.copies().kept_server(*id));
     let answer = CustomerUndeleted {
         log_index: index.get(),
         suspended: views.accounts.suspension(&name).is_some(),

@@ -62,7 +62,7 @@ impl TaskPerServer {
                 self.tasks.extend(
                     views
                         .compute
-                        .tasks()
+                        .inventory().tasks()
                         .find(|task| task.command == write.id)
                         .map(|task| task.id),
                 );
@@ -105,7 +105,7 @@ impl TaskPerServer {
     pub(super) fn finish(self) -> HostTasksStarted {
         let now = self.app.ports.reads.now();
         let views = self.app.ports.reads.views();
-        let tasks = self.tasks.iter().filter_map(|id| views.compute.task(*id));
+        let tasks = self.tasks.iter().filter_map(|id| views.compute.inventory().task(*id));
         let tasks = tasks
             .map(|task| ComputeView::new(&views, now).task(task))
             .collect();

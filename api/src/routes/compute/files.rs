@@ -224,7 +224,7 @@ pub(super) fn find_readable_point(
 ) -> Result<RecoveryPoint, ApiError> {
     let existing_server = find_server(views, rights, server)
         .ok()
-        .and_then(|id| views.compute.server(id));
+        .and_then(|id| views.compute.inventory().server(id));
     let id = match existing_server.map(|server| find_point_of(views, server.id, label_or_id)) {
         Some(Ok(id)) => id,
         Some(Err(_)) | None => find_point(views, rights, label_or_id).map_err(|_| {
@@ -232,16 +232,16 @@ pub(super) fn find_readable_point(
         })?,
     };
     let is_of_server = |point: &&RecoveryPoint| match existing_server {
-        Some(server) => views.compute.is_point_of_server(point, server),
+        Some(server) => views.compute.copies().is_point_of_server(point, server),
         None => {
-            views.compute.is_of_deleted_server_named(point, server)
+            views.compute.copies().is_of_deleted_server_named(point, server)
                 || ServerId::parse(server) == Some(point.server)
         }
     };
     let compute_view = ComputeView::new(views, views.last_accepted_at());
     let copies = views
         .compute
-        .points()
+        .inventory().points()
         .filter(|point| point.id == id)
         .filter(is_of_server);
     // Prefer a copy that is kept: a base snapshot can be dropped as soon as the next transfer ends.

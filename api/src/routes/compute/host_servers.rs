@@ -67,7 +67,7 @@ fn removed_host_with_servers(call: &Call) -> Option<HostId> {
     named.map(|row| row.host).find(|host| {
         views
             .compute
-            .servers()
+            .inventory().servers()
             .any(|server| server.place.host == *host)
     })
 }
@@ -138,7 +138,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
             |task: &&Task| !force || compute_view.is_active(host) || is_past_wait(task);
         if let Some(task) = compute_view
             .compute
-            .takeover_of(server)
+            .failover().takeover_of(server)
             .filter(makes_new_task_needless)
         {
             return Ok(ServerAction::Follow(task.id));
@@ -190,7 +190,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         };
         Ok(compute_view
             .compute
-            .open_tasks()
+            .inventory().open_tasks()
             .find(is_on_its_way)
             .map_or_else(command, |task| ServerAction::Follow(task.id)))
     })
@@ -203,14 +203,14 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
     let is_on_its_way = |server: &Server| {
-        let mut tasks = views.compute.open_tasks();
+        let mut tasks = views.compute.inventory().open_tasks();
         tasks.any(|task| {
             task.server() == Some(server.id)
                 && task.work.target().is_some_and(|to| to.host == host)
                 && task.changes_host()
         })
     };
-    let away = views.compute.servers().filter(|server| {
+    let away = views.compute.inventory().servers().filter(|server| {
         is_former_host(server, host) && rights.has_access_to(&server.profile.customer)
     });
     let harm = harm::of_failback(&views, away.filter(|server| !is_on_its_way(server)));
@@ -232,7 +232,7 @@ async fn start_for_each(
         let views = app.ports.reads.views();
         let chosen = views
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| rights.has_access_to(&server.profile.customer) && is_chosen(server));
         chosen
             .map(|server| {
@@ -249,7 +249,7 @@ async fn start_for_each(
         let action = {
             let now = app.ports.reads.now();
             let views = app.ports.reads.views();
-            let Some(server) = views.compute.server(id).filter(|server| is_chosen(server)) else {
+            let Some(server) = views.compute.inventory().server(id).filter(|server| is_chosen(server)) else {
                 continue;
             };
             action_for(ComputeView::new(&views, now), server)

@@ -53,12 +53,12 @@ pub(super) async fn fetch_health_for_waiting_tasks(
         let now = app.ports.reads.now();
         let compute = &app.ports.reads.views().compute;
         let is_waiting = |task: &&Task| {
-            (task.awaits_idle() || compute.awaits_phones(task, now)) && is_shown(task)
+            (task.awaits_idle() || compute.servers().awaits_phones(task, now)) && is_shown(task)
         };
         compute
-            .recent_tasks(now)
+            .servers().recent_tasks(now)
             .filter(is_waiting)
-            .filter_map(|task| Some(compute.server(task.server()?)?.place.host))
+            .filter_map(|task| Some(compute.inventory().server(task.server()?)?.place.host))
             .collect()
     };
     fetch_health(app, |host| hosts.contains(host)).await

@@ -50,7 +50,7 @@ pub(super) fn find_source(
     }
     let added = views
         .compute
-        .image_named(&name_or_path)
+        .inventory().image_named(&name_or_path)
         .filter(|added| is_visible(added, rights));
     Ok(Source::Added(
         added
@@ -68,7 +68,7 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let visible = views
             .compute
-            .images()
+            .inventory().images()
             .filter(|added| is_visible(added, rights));
         let compute_view = ComputeView::new(views, now);
         paginate(

@@ -38,7 +38,7 @@ async fn show_history(mut call: Call) -> Result<Response, ApiError> {
     let HistoryQuery { step } = call.query()?;
     let (id, host) = context.view(|views| {
         let id = find_server(views, rights, call.path_value("vps"))?;
-        Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
+        Ok::<_, ApiError>((id, views.compute.inventory().server(id).map(|server| server.place.host)))
     })?;
     let items = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
         Some(host) => {

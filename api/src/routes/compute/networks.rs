@@ -47,12 +47,12 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
         let is_offered = |network: &ServerNetwork| {
             network.customer == SYSTEM
                 && views.accounts.customers().any(|name| {
-                    rights.has_access_to(name) && views.compute.is_offered(network, name)
+                    rights.has_access_to(name) && views.compute.networks().is_offered(network, name)
                 })
         };
         let visible = views
             .compute
-            .networks()
+            .networks().all()
             .filter(|network| rights.has_access_to(&network.customer) || is_offered(network));
         let compute_view = ComputeView::new(views, now);
         paginate(

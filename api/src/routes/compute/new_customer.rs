@@ -291,7 +291,7 @@ async fn server_command(
     };
     let sealed = seal_setup(call, &setup).await?;
     let mut options = Vec::new();
-    let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
+    let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.copies().defaults().is_some();
     if is_off {
         options.extend([
             ServerOption::CopyEvery(ReplicationInterval::Off),
@@ -314,7 +314,7 @@ fn first_server_source(
     };
     let found = find_source(views, rights, image_name.clone()).ok();
     let advice = match found
-        .filter(|source| matches!(source, Source::Added(_)) && !views.compute.is_iso(source))
+        .filter(|source| matches!(source, Source::Added(_)) && !views.compute.inventory().is_iso(source))
     {
         _ if !template.is_empty() => "give a template or an image, not both".into(),
         Some(source) => return Ok(source),
@@ -334,7 +334,7 @@ fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
     let surveys = views
         .hosts
         .rows()
-        .filter_map(|row| views.compute.capabilities_of(row.host).ok());
+        .filter_map(|row| views.compute.inventory().capabilities_of(row.host).ok());
     let mut known = surveys
         .flat_map(|capabilities| &capabilities.templates)
         .map(|template| template.name.as_str())
@@ -361,10 +361,10 @@ fn add_jobs_and_notes(
         .server
         .as_ref()
         .and_then(|server| ServerId::parse(server.started.server.as_deref()?));
-    let Some(server) = id.and_then(|id| compute.server(id)) else {
+    let Some(server) = id.and_then(|id| compute.inventory().server(id)) else {
         return;
     };
-    match compute.networks_of(&server.profile).next() {
+    match compute.networks().networks_of(&server.profile).next() {
         None => {
             let advice = "add a network, and then run `palisade server address add`";
             add_note(
@@ -375,7 +375,7 @@ fn add_jobs_and_notes(
             );
         }
         Some(network)
-            if network.customer == SYSTEM && !compute.is_offered(network, &added.name) =>
+            if network.customer == SYSTEM && !compute.networks().is_offered(network, &added.name) =>
         {
             let why = why_left_out(rights, Privilege::StorageEdit);
             add_note(added, NoteCode::NoOffer, "no offer of the network", &why);
@@ -384,10 +384,10 @@ fn add_jobs_and_notes(
     }
     if wants_jobs {
         for is_backup in [false, true] {
-            match compute.schedule_that_protects(server, is_backup) {
+            match compute.tasks().schedule_that_protects(server, is_backup) {
                 Some(job) => added.jobs.push(job),
                 None => note_missing_job(
-                    compute.option_that_protects(server, is_backup).err(),
+                    compute.tasks().option_that_protects(server, is_backup).err(),
                     is_backup,
                     rights,
                     added,

@@ -69,7 +69,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let server_id = server.as_deref().map(|typed| {
             ServerId::parse(typed).map_or_else(|| find_server(views, rights, typed), Ok)
         });
-        let mut outages = Vec::from_iter(views.compute.outages().all().filter(
+        let mut outages = Vec::from_iter(views.compute.servers().outages().all().filter(
             |OutageRecord { outage, .. }| {
                 viewer.sees_customer(&outage.subject.customer, outage.from)
                     && match &server_id {
@@ -109,7 +109,7 @@ fn row(compute_view: ComputeView<'_>, record: &OutageRecord) -> Outage {
         server_id: outage.subject.id.to_string(),
         customer: compute_view
             .compute
-            .returned_as(customer_then, outage.from)
+            .customers().returned_as(customer_then, outage.from)
             .unwrap_or(customer_then)
             .to_owned(),
         host: compute_view.host(outage.host),

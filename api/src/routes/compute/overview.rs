@@ -42,7 +42,7 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
             .rows()
             .filter(|row| row.state != HostState::Removed);
         members
-            .map(|row| (row.host, views.compute.capabilities_of(row.host).is_ok()))
+            .map(|row| (row.host, views.compute.inventory().capabilities_of(row.host).is_ok()))
             .collect()
     });
     let measure = |(host, has_engines): (HostId, bool)| {

@@ -97,7 +97,7 @@ impl FetchedHealth {
         let hosts: BTreeSet<HostId> = context.view(|views| {
             views
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| is_wanted(server))
                 .map(|server| server.place.host)
                 .collect()
@@ -136,7 +136,7 @@ async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
     let Page { skip, take } = requested_page(&call)?;
     let (id, host) = context.view(|views| {
         let id = find_server(views, rights, call.path_value("vps"))?;
-        Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
+        Ok::<_, ApiError>((id, views.compute.inventory().server(id).map(|server| server.place.host)))
     })?;
     let query = PhoneQuery {
         servers: vec![id],
@@ -255,7 +255,7 @@ fn queries_by_host(
             })
     };
     let mut queries = BTreeMap::new();
-    for server in views.compute.servers().filter(is_wanted) {
+    for server in views.compute.inventory().servers().filter(is_wanted) {
         queries
             .entry(server.place.host)
             .or_insert_with(|| base_query.clone())

@@ -34,7 +34,7 @@ async fn fetch_visits(app: &App, id: ServerId) -> Option<PortVisits> {
         .reads
         .views()
         .compute
-        .server(id)
+        .inventory().server(id)
         .filter(|server| server.is_on)?
         .place
         .host;
@@ -52,7 +52,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let response = context.view(|views| {
         views
             .compute
-            .server(id)
+            .inventory().server(id)
             .map(|server| server_ports(server.profile.ports(), visits.as_ref()))
     });
     context.json(&response.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
@@ -86,7 +86,7 @@ fn validate_and_describe_harm(
 ) -> Result<Option<String>, ApiError> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let Some(server) = views.compute.server(id) else {
+    let Some(server) = views.compute.inventory().server(id) else {
         return Ok(None);
     };
     let wanted = change.applied_to(server.profile.ports())?;

@@ -66,8 +66,8 @@ pub(super) async fn submit_after_probing(
 fn has_probed_network(views: &ReadModels) -> bool {
     views
         .compute
-        .networks()
-        .any(|network| views.compute.needs_address_probe(network))
+        .networks().all()
+        .any(|network| views.compute.networks().needs_address_probe(network))
 }
 
 fn with_probe_results(body: CommandBody, answers: &ProbeResults) -> CommandBody {
@@ -94,7 +94,7 @@ fn with_probe_results(body: CommandBody, answers: &ProbeResults) -> CommandBody 
 /// if an earlier address of the network was in use or went to another request.
 fn next_addresses(views: &ReadModels, unprobed: &Unprobed, answers: &ProbeResults) -> Vec<IpAddr> {
     let mut addresses = vec![unprobed.address];
-    let Some(network) = views.compute.network(&unprobed.network) else {
+    let Some(network) = views.compute.networks().network(&unprobed.network) else {
         return addresses;
     };
     let known = Vec::from_iter(answers.iter().map(|(address, _)| *address));
@@ -103,7 +103,7 @@ fn next_addresses(views: &ReadModels, unprobed: &Unprobed, answers: &ProbeResult
     }
     while addresses.len() < ADDRESSES_AT_ONCE {
         let taken = known.iter().chain(&addresses).copied();
-        let Some(next) = views.compute.free_address(network, taken, &views.endpoints) else {
+        let Some(next) = views.compute.networks().free_address(network, taken, &views.endpoints) else {
             break;
         };
         addresses.push(next);

@@ -40,7 +40,7 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
         (view.views.accounts.has_customer(&name) && rights.has_access_to(&name)).then_some(())?;
         let is_provider = rights.has(Privilege::CustomerEdit)
             || (rights.has_access_to_all() && rights.has(Privilege::UserRead));
-        let rows = view.server_rows(view.compute.servers().filter(|server| is_own(server)));
+        let rows = view.server_rows(view.compute.inventory().servers().filter(|server| is_own(server)));
         Some(CustomerQuotas {
             health: health_of_rows(&rows, &view.servers_that_would_fail_over(&rows, &cluster)),
             note: if rights.has_access_to(SYSTEM) {

@@ -107,7 +107,7 @@ async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context
-        .view(|views| views.compute.check_defaults(&change))
+        .view(|views| views.compute.copies().check_defaults(&change))
         .map_err(|refused| as_parameter_error(refused.into()))?;
     context
         .json(&context.view(|views| ComputeView::new(views, now).defaults_effect(&change, rights)))
@@ -141,7 +141,7 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
         let compute_view = ComputeView::new(views, now);
         let moves = views
             .compute
-            .balancing_moves()
+            .failover().balancing_moves()
             .into_iter()
             .filter(|(server, ..)| may_see_server(rights, server));
         let moves = moves.map(|(server, to, reason)| BalanceMove {
@@ -168,7 +168,7 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
         let views = app.ports.reads.views();
         let moves = views
             .compute
-            .balancing_moves()
+            .failover().balancing_moves()
             .into_iter()
             .filter(|(server, ..)| may_see_server(&rights, server));
         moves

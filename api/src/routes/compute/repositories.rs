@@ -167,12 +167,12 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let (before, repository) = {
         let compute = &app.ports.reads.views().compute;
         let dataset = compute
-            .dataset(&name)
+            .copies().dataset(&name)
             .ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
         (
             dataset.clone(),
             compute
-                .repository(&name)
+                .copies().repository(&name)
                 .map(|state| state.repository.clone()),
         )
     };

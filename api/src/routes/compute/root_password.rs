@@ -41,7 +41,7 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
         .reads
         .views()
         .compute
-        .server(server)
+        .inventory().server(server)
         .map(|server| server.profile.engine);
     let request = match engine {
         Some(EngineKind::Qemu) => SessionRequest::SetPassword(server, Password(root_password)),

@@ -87,7 +87,7 @@ fn find_schedule<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleS
     let name = call.path_value("schedule");
     Ok(views
         .compute
-        .plan(name)
+        .copies().plan(name)
         .ok_or_else(|| Refused::NotFound("job", name.to_owned()))?)
 }
 
@@ -131,7 +131,7 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
         let kind = page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?;
         let servers = compute_view
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| rights.has_access_to(&server.profile.customer));
         let found = servers.filter(|server| {
             search.matches(&server.profile.name)
@@ -139,10 +139,10 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
         });
         let jobs_of_found_servers = BTreeSet::from_iter(
             found
-                .flat_map(|server| compute_view.compute.plans_of(server))
+                .flat_map(|server| compute_view.compute.copies().plans_of(server))
                 .map(|plan| &plan.schedule.name),
         );
-        let plans = compute_view.compute.plans().filter(|plan| {
+        let plans = compute_view.compute.copies().plans().filter(|plan| {
             kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
                 && (search.matches(&plan.schedule.name)
                     || jobs_of_found_servers.contains(&plan.schedule.name))
@@ -200,7 +200,7 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
         let tasks = run
             .tasks
             .iter()
-            .filter_map(|task| compute_view.compute.task(*task))
+            .filter_map(|task| compute_view.compute.inventory().task(*task))
             .filter(is_own);
         Ok(RunWithTasks {
             run: compute_view.run(run),
@@ -451,7 +451,7 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
     let views = ports.reads.views();
     let run = views
         .compute
-        .plan(&name)
+        .copies().plan(&name)
         .and_then(|plan| plan.runs.iter().rfind(|run| run.command == write.id));
     respond::json(
         StatusCode::ACCEPTED,
@@ -483,7 +483,7 @@ async fn copy_server(
         .reads
         .views()
         .compute
-        .plans()
+        .copies().plans()
         .filter_map(run_of)
         .collect();
     respond::json(
@@ -513,7 +513,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
         let views = app.ports.reads.views();
         let selected = views
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| Some(server.place.host) != to && server.is_selected_by(&selection));
         selected
             .map(|server| (server.place.host, server.id))

@@ -84,7 +84,7 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let (id, host) = context.view(|views| {
         let id = find_server(views, call.rights()?, call.path_value("vps"))?;
-        let host = views.compute.server(id).map(|server| server.place.host);
+        let host = views.compute.inventory().server(id).map(|server| server.place.host);
         Ok::<_, ApiError>((
             id,
             host.filter(|host| {
@@ -107,7 +107,7 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
             staleness,
             ..context.compute_view(views, now)
         };
-        let server = views.compute.server(id)?;
+        let server = views.compute.inventory().server(id)?;
         let mut response = view.server_with_usage(server, usage.as_ref());
         response.survival = view.survival_of(server, &cluster);
         response.server.check = visible_health_check(rights, server);
@@ -186,7 +186,7 @@ async fn parse_source(
     call.catch_up_with_log().await;
     let views = call.app.ports.reads.views();
     let source = find_source(&views, call.rights()?, image_name.clone())?;
-    if wants_iso && !views.compute.is_iso(&source) {
+    if wants_iso && !views.compute.inventory().is_iso(&source) {
         let advice = format!(
             "{} is no ISO; give an image from a file whose name ends in .iso",
             quoted(&image_name)
@@ -251,7 +251,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
         .reads
         .views()
         .compute
-        .missing_for_containers(host)
+        .inventory().missing_for_containers(host)
         .is_some()
     {
         app.ports.engines.refresh(host).await;
@@ -306,7 +306,7 @@ async fn refuse_disk_below_data(
         .reads
         .views()
         .compute
-        .server(id)
+        .inventory().server(id)
         .filter(shrinks)
         .map(|server| server.place.host);
     let Some(host) = host else { return Ok(()) };

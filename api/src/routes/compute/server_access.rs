@@ -54,7 +54,7 @@ impl ServerAccess {
             .reads
             .views()
             .compute
-            .server(id)
+            .inventory().server(id)
             .map(|server| (server.profile.customer.clone(), server.place.host));
         let (customer, host) =
             found.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
@@ -135,7 +135,7 @@ impl ServerAccess {
             .reads
             .views()
             .compute
-            .repository_of(point)
+            .copies().repository_of(point)
             .cloned();
         let Some(dataset) = dataset else {
             return Ok(None);
@@ -189,7 +189,7 @@ impl ServerAccess {
                 .reads
                 .views()
                 .compute
-                .server(self.server)
+                .inventory().server(self.server)
                 .is_some_and(|server| !rights.has_access_to(&server.profile.customer));
             if is_handed_over {
                 return ApiError::new(Code::NotFound, "the server is no longer yours");

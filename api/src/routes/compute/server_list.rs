@@ -176,7 +176,7 @@ async fn list<T: Serialize>(
     };
     let health = FetchedHealth::fetch_for_servers(&call.app, &context, matches_query).await;
     context.json(&health.view(&context, |compute_view| {
-        let mut rows = compute_view.server_rows(compute_view.compute.servers().filter(|server| {
+        let mut rows = compute_view.server_rows(compute_view.compute.inventory().servers().filter(|server| {
             matches_query(server) && matches_search(compute_view, &search, server)
         }));
         rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));

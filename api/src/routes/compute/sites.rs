@@ -57,7 +57,7 @@ pub(super) fn find_site<'a>(
     name: &str,
 ) -> Result<&'a SiteState, ApiError> {
     let found = if rights.has_access_to_all() {
-        views.compute.site(name)
+        views.compute.sites().site(name)
     } else {
         None
     };
@@ -80,7 +80,7 @@ async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
         let sites = if sees_sites {
             views
                 .compute
-                .sites()
+                .sites().all()
                 .map(|site| ComputeView::new(views, now).site(site))
                 .collect()
         } else {
@@ -166,7 +166,7 @@ async fn check_pairing(
         .reads
         .views()
         .compute
-        .site(name)
+        .sites().site(name)
         .map(|state| state.site.clone());
     match known {
         Some(site) if site.policy().is_some() != is_source => {
@@ -222,7 +222,7 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
     let views = app.ports.reads.views();
     let valid_until = views
         .compute
-        .site(&name)
+        .sites().site(&name)
         .and_then(|state| Some(state.site.policy()?.invitation?.1.into()));
     let answer = SiteInvitation {
         log_index: index.get(),
@@ -283,8 +283,8 @@ async fn remove_site(call: Call) -> Result<Response, ApiError> {
     let index = call.submit(CommandBody::compute(command)).await?;
     let compute = &app.ports.reads.views().compute;
     let kept = compute
-        .servers_of_source(&name)
-        .flat_map(|(id, _)| compute.points_from_site(id));
+        .sites().servers_of_source(&name)
+        .flat_map(|(id, _)| compute.sites().points_from_site(id));
     respond::json(
         StatusCode::OK,
         &SiteRemoval {

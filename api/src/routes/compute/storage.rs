@@ -45,7 +45,7 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     let queried: Vec<HostId> = context.view(|views| {
         let is_answering = |host: &HostId| {
             ComputeView::new(views, now).is_active(*host)
-                && views.compute.capabilities_of(*host).is_ok()
+                && views.compute.inventory().capabilities_of(*host).is_ok()
         };
         hosts_for_servers(views).filter(is_answering).collect()
     });

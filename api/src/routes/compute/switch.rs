@@ -43,18 +43,18 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
         let server = find_server(views, call.rights()?, call.path_value("vps"))?;
         // The points that a deleted server has left behind are listed under the server restored
         // from it.
-        let current = views.compute.server(server);
+        let current = views.compute.inventory().server(server);
         let is_inherited = |point: &&RecoveryPoint| {
             point.server != server
                 && point.purpose == SnapshotPurpose::Diverged
-                && current.is_some_and(|current| views.compute.is_point_of_server(point, current))
+                && current.is_some_and(|current| views.compute.copies().is_point_of_server(point, current))
         };
         let points = views
             .compute
-            .points_of(server)
+            .inventory().points_of(server)
             .iter()
             .rev()
-            .chain(views.compute.points().filter(is_inherited))
+            .chain(views.compute.inventory().points().filter(is_inherited))
             .collect();
         Ok::<_, ApiError>(
             paginate(
@@ -91,7 +91,7 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
         .reads
         .views()
         .compute
-        .server(server)
+        .inventory().server(server)
         .map(|server| server.place.host);
     let is_within_host = to.is_empty() && pool.is_some();
     let to = match current_host {
@@ -154,7 +154,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
             let not_found = || Refused::NotFound("virtual server", server.to_string());
             takeover_target(
                 compute,
-                compute.server(server).ok_or_else(not_found)?,
+                compute.inventory().server(server).ok_or_else(not_found)?,
                 point,
             )
         },
@@ -179,12 +179,12 @@ pub(super) fn takeover_target(
 ) -> Result<HostId, ApiError> {
     let chosen = match point {
         Some(id) => compute
-            .replicas(server)
+            .inventory().replicas(server)
             .find(|point| point.id == id)
             .map(Into::into),
         None => compute
-            .best_recovery(server)
-            .or_else(|| compute.recoveries(server).next()),
+            .failover().best_recovery(server)
+            .or_else(|| compute.inventory().recoveries(server).next()),
     };
     let name = &server.profile.name;
     let article = if point.is_some() { "this" } else { "a" };

@@ -39,7 +39,7 @@ fn task_from_path(call: &Call, views: &ReadModels) -> Result<TaskId, ApiError> {
     let rights = call.rights()?;
     let visible = views
         .compute
-        .tasks()
+        .inventory().tasks()
         .filter(|task| Viewer { rights, views }.sees_task(task));
     find_by_prefix("task", visible.map(|task| task.id), call.path_value("task"))
 }
@@ -113,7 +113,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
                 task.end.as_ref().map_or("running", |(_, end)| end.name()) == state
             })
         };
-        let tasks = views.compute.tasks().filter(|task| {
+        let tasks = views.compute.inventory().tasks().filter(|task| {
             is_of_requested_server(task)
                 && viewer.sees_task(task)
                 && has_state(task)
@@ -152,7 +152,7 @@ async fn show_task(mut call: Call) -> Result<Response, ApiError> {
             health: &health,
             ..ComputeView::new(views, now)
         };
-        views.compute.task(id).map(|task| compute_view.task(task))
+        views.compute.inventory().task(id).map(|task| compute_view.task(task))
     });
     context.json(&task.ok_or_else(|| Refused::NotFound("task", id.to_string()))?)
 }

@@ -37,7 +37,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
-    context.json(&context.view(|views| server_test_calls(views.compute.test_calls(id))))
+    context.json(&context.view(|views| server_test_calls(views.compute.servers().test_calls(id))))
 }
 
 async fn place_test_call(mut call: Call) -> Result<Response, ApiError> {
@@ -74,12 +74,12 @@ async fn place_test_call(mut call: Call) -> Result<Response, ApiError> {
 fn host_to_call_from(app: &App, id: ServerId) -> Result<HostId, Refused> {
     let compute = &app.ports.reads.views().compute;
     let server = compute
-        .server(id)
+        .inventory().server(id)
         .ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-    if let Some(missing) = compute.why_no_test_call(server) {
+    if let Some(missing) = compute.servers().why_no_test_call(server) {
         return Err(Refused::conflict("no_test_call", missing));
     }
-    if compute.state_of(server) != ServerPhase::Running {
+    if compute.inventory().state_of(server) != ServerPhase::Running {
         return Err(Refused::conflict(
             "no_test_call",
             format!("{} does not run", server.profile.name),

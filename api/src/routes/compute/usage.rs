@@ -57,7 +57,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let rights = call.rights()?.clone();
     let now = context.now();
-    let current_month = context.view(|views| views.compute.usage().month_at(now));
+    let current_month = context.view(|views| views.compute.customers().usage().month_at(now));
     let month = month.as_deref().map_or(Ok(current_month), |typed| {
         let advice = || format!("{} is not a month such as {current_month}", quoted(typed));
         Month::parse(typed).ok_or_else(|| ApiError::invalid_parameter("month", advice()))
@@ -66,7 +66,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     if app.ports.reads.confirm().await.is_none() {
         return Err(crate::authorize::no_leader_error());
     }
-    let is_open = context.view(|views| views.compute.usage().first_open_month(now) <= month);
+    let is_open = context.view(|views| views.compute.customers().usage().first_open_month(now) <= month);
     let open_days = if is_open {
         fetch_open_days(&app).await
     } else {
@@ -74,7 +74,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     };
     let customer = customer.as_deref().map(projections::decide::short_name);
     let report = context.view(|views| {
-        let book = views.compute.usage();
+        let book = views.compute.customers().usage();
         let accounts = &views.accounts;
         if book.has_forgotten(month) {
             return Err(ApiError::invalid_parameter(
@@ -114,7 +114,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let closed = month < book.first_open_month(now);
         let mut hosts = views
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| rights.has_access_to(&server.profile.customer))
             .map(|server| server.place.host);
         let complete = closed || hosts.all(|host| open_days.contains_key(&host));

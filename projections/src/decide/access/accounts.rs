@@ -11,7 +11,7 @@ use log_format::ids::{SecretId, UserId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::api_tokens::MAX_API_TOKENS;
+use crate::limits::MAX_API_TOKENS;
 use super::roles::{ADMINISTRATOR, BUILT_IN_ROLES, SYSTEM};
 use super::values::unicode_forms;
 

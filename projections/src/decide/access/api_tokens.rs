@@ -2,14 +2,13 @@
 
 use log_format::event::{ApiTokenCreated, ApiTokensRevoked, ApiTokensUsed, Event, Privilege};
 
+use crate::limits::MAX_API_TOKENS;
 use super::accounts::User;
 use super::reach::forbid_unless;
 use super::refused::Refused;
 use super::rules::{Decided, Rules};
 use super::values::check_text;
 
-/// The maximum number of active tokens of one user.
-pub const MAX_API_TOKENS: usize = 10;
 /// The maximum number of networks from which one token works.
 const MAX_NETWORKS: usize = 64;
 

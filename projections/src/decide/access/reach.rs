@@ -319,7 +319,7 @@ pub fn rate_limited_customers(customers: &[String]) -> &[String] {
     }
 }
 
-pub(in crate::decide) fn forbid_unless(
+pub(crate) fn forbid_unless(
     is_allowed: bool,
     refusal_text: &str,
 ) -> Result<(), Refused> {

@@ -6,7 +6,7 @@ use log_format::event::Text;
 use log_format::ids::HostId;
 use thiserror::Error;
 
-use super::api_tokens::MAX_API_TOKENS;
+use crate::limits::MAX_API_TOKENS;
 use crate::decide::RefusalText;
 
 /// No client sees this code, so the API's document leaves it out.
@@ -127,7 +127,7 @@ impl Refused {
     }
 
     /// The part of the text that advises a command or an option.
-    pub(in crate::decide) fn remedy(&self) -> Option<&str> {
+    pub(crate) fn remedy(&self) -> Option<&str> {
         if let Self::Invalid { advice: text, .. } | Self::Conflict(_, text) = self {
             return text.remedy();
         }
@@ -139,7 +139,7 @@ impl Refused {
         Self::Conflict(code, text.into())
     }
 
-    pub(in crate::decide) const fn field(&self) -> Option<&'static str> {
+    pub(crate) const fn field(&self) -> Option<&'static str> {
         if let Self::Invalid { field, .. } = self {
             Some(*field)
         } else {
@@ -147,7 +147,7 @@ impl Refused {
         }
     }
 
-    pub(in crate::decide) fn invalid(
+    pub(crate) fn invalid(
         field: &'static str,
         value: &str,
         advice: impl Into<RefusalText>,

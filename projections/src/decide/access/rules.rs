@@ -30,7 +30,7 @@ pub(super) struct Rules<'a> {
 
 impl Accounts {
     /// The events that add a customer. The caller's right to do so must already be checked.
-    pub(in crate::decide) fn new_customer(
+    pub(crate) fn new_customer(
         &self,
         sessions: &Sessions,
         name: String,

@@ -12,7 +12,8 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::cluster::hosts::require_own_report;
-use crate::decide::{Model, Rejection};
+use crate::decide::Rejection;
+use crate::decide::cluster::hosts::Hosts;
 
 /// The maximum number of open sessions of one host, those of the provider and of all customers
 /// together.
@@ -150,12 +151,13 @@ impl Sessions {
 
 /// Records a sign-in. A repeated report does not open an ended session again.
 pub(in crate::decide) fn record_sign_in(
-    model: &Model,
+    sessions: &Sessions,
+    hosts: &Hosts,
     origin: &Origin,
     sign_in: SignedIn,
 ) -> Result<Vec<Event>, Rejection> {
-    require_own_report(model, origin, sign_in.host)?;
-    Ok(if model.sessions.by_id.contains_key(&sign_in.session) {
+    require_own_report(hosts, origin, sign_in.host)?;
+    Ok(if sessions.by_id.contains_key(&sign_in.session) {
         Vec::new()
     } else {
         vec![sign_in.into()]
@@ -164,11 +166,11 @@ pub(in crate::decide) fn record_sign_in(
 
 /// Records failed sign-ins.
 pub(in crate::decide) fn record_failed_sign_ins(
-    model: &Model,
+    hosts: &Hosts,
     origin: &Origin,
     mut failed: SignInsFailed,
 ) -> Result<Vec<Event>, Rejection> {
-    require_own_report(model, origin, failed.host)?;
+    require_own_report(hosts, origin, failed.host)?;
     failed.addresses.truncate(SignInsFailed::MAX_ADDRESSES);
     Ok(vec![failed.into()])
 }
@@ -176,25 +178,24 @@ pub(in crate::decide) fn record_failed_sign_ins(
 /// Ends the given sessions if they are open. A sensor-only host may end only its own sessions, and
 /// therefore accepts no sessions of other hosts.
 pub(in crate::decide) fn end_sessions(
-    model: &Model,
+    sessions: &Sessions,
+    hosts: &Hosts,
     host: HostId,
     mut ended: SessionsEnded,
 ) -> Result<Vec<Event>, Rejection> {
     ended.sessions.retain(|id| {
-        model
-            .sessions
+        sessions
             .by_id
             .get(id)
             .is_some_and(|session| session.is_open)
     });
     let is_foreign = |id| {
-        model
-            .sessions
+        sessions
             .by_id
             .get(id)
             .is_some_and(|session| session.began.host != host)
     };
-    if model.is_sensor_only(host) && ended.sessions.iter().any(is_foreign) {
+    if hosts.is_sensor_only(host) && ended.sessions.iter().any(is_foreign) {
         return Err(Rejection::SensorOnly { host });
     }
     Ok(if ended.sessions.is_empty() {

@@ -118,7 +118,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Refused> {
     Err(Refused::invalid("name", name, advice))
 }
 
-pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
+pub(crate) fn check_email(email: &str) -> Result<(), Refused> {
     let is_special = |letter: char| letter.is_whitespace() || "@<>()[],;:\\\"".contains(letter);
     let is_part =
         |part: &str| !part.contains(is_special) && part.split('.').all(|label| !label.is_empty());
@@ -139,7 +139,7 @@ pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
     ))
 }
 
-pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
+pub(crate) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
     if text.len() <= MAX_TEXT_BYTES && is_visible_except_joiners(text) {
         return Ok(());
     }
@@ -163,7 +163,7 @@ fn is_visible_except_joiners(text: &str) -> bool {
 }
 
 /// Whether a text of any length has only visible characters, apart from joiners.
-pub(in crate::decide) fn is_visible_line(text: &str) -> bool {
+pub(crate) fn is_visible_line(text: &str) -> bool {
     text.split_inclusive(|_| true)
         .all(|letter| Text::new(letter.as_bytes()).as_note() == letter)
 }

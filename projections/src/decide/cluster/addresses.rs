@@ -7,7 +7,8 @@ use log_format::event::{AddressChange, Event, HostRenumbered, HostRole};
 use log_format::ids::Origin;
 use log_format::time::Timestamp;
 
-use super::hosts::{MAX_ADDRESSES_OF_HOST, release_events, require_own_report};
+use crate::decide::membership::release_events;
+use super::hosts::{MAX_ADDRESSES_OF_HOST, require_own_report};
 use crate::address::{canonical, special_meaning};
 use crate::decide::{Model, Rejection};
 
@@ -25,14 +26,14 @@ pub(in crate::decide) fn decide_address_report(
     }: HostRenumbered,
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
-    require_own_report(model, origin, host)?;
+    require_own_report(&model.hosts, origin, host)?;
     let hosts = &model.hosts;
     let compute = &model.compute;
     let (old_addresses, old_peer) = hosts.addresses_and_peer(host);
     let is_free = |address: &IpAddr| {
         hosts.role(host) != Some(HostRole::SensorOnly)
             && (hosts.owner(*address).is_none() || special_meaning(*address).is_some())
-            && compute.holder_of_address(*address).is_none()
+            && compute.customers().holder_of_address(*address).is_none()
     };
     let accepted = addresses
         .into_iter()
@@ -48,7 +49,7 @@ pub(in crate::decide) fn decide_address_report(
     let mut changed = Vec::new();
     // An address with forwards stays until another one replaces it.
     for old in Vec::from_iter(old_addresses.difference(&addresses).copied()) {
-        if compute.servers_behind(old).next().is_some() {
+        if compute.networks().servers_behind(old).next().is_some() {
             added_ipv4.sort_by_key(|new| is_private(*new) == is_private(old));
             match added_ipv4.pop() {
                 Some(new) => changed.push(AddressChange { old, new }),

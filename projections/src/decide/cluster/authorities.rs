@@ -9,7 +9,7 @@ use log_format::event::{AuthorityAdded, AuthorityRetired, Event};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::decide::{Model, Rejection};
+use crate::decide::Rejection;
 
 /// The maximum number of CAs trusted at one time, including the first one. A rotation needs two,
 /// and a third key would sign nothing.
@@ -92,7 +92,7 @@ impl Authorities {
 
 /// Decides on a new CA.
 pub(in crate::decide) fn add(
-    model: &Model,
+    authorities: &Authorities,
     added: AuthorityAdded,
 ) -> Result<Vec<Event>, Rejection> {
     let field = "certificate";
@@ -105,11 +105,11 @@ pub(in crate::decide) fn add(
         });
     }
     let key_hash = key_hash(&added.certificate).ok_or(Rejection::NoCertificate)?;
-    let Authorities { trusted, retired } = &model.authorities;
+    let Authorities { trusted, retired } = authorities;
     if retired.contains(&key_hash) {
         return Err(Rejection::AuthorityRetired);
     }
-    if model.authorities.certificate(&key_hash) == Some(&added.certificate) {
+    if authorities.certificate(&key_hash) == Some(&added.certificate) {
         return Ok(Vec::new());
     }
     // The first CA, which is in no event, is always the first to be retired.
@@ -131,10 +131,9 @@ pub(in crate::decide) fn add(
 
 /// Decides on retiring a CA. The newest CA in the log must stay, because it signs certificates.
 pub(in crate::decide) fn retire(
-    model: &Model,
+    authorities: &Authorities,
     retired: AuthorityRetired,
 ) -> Result<Vec<Event>, Rejection> {
-    let authorities = &model.authorities;
     if authorities.is_retired(&retired.key_hash) {
         return Ok(Vec::new());
     }
@@ -210,6 +209,7 @@ mod tests {
     use log_format::time::Timestamp;
 
     use super::*;
+    use crate::decide::Model;
 
     /// Self-signed, P-256, "palisade test authority", made with openssl 3.
     const CERTIFICATE: &str = "\
@@ -274,18 +274,18 @@ mod tests {
         };
         let first = key_hash(&bytes(CERTIFICATE)).unwrap();
         assert_eq!(
-            add(&model, added(vec![1, 2, 3])),
+            add(&model.authorities, added(vec![1, 2, 3])),
             Err(Rejection::NoCertificate)
         );
         assert_eq!(
-            retire(&model, retirement([1; 32])),
+            retire(&model.authorities, retirement([1; 32])),
             Err(Rejection::LastAuthority)
         );
-        assert_eq!(add(&model, added(bytes(CERTIFICATE))).unwrap().len(), 1);
+        assert_eq!(add(&model.authorities, added(bytes(CERTIFICATE))).unwrap().len(), 1);
         model.authorities.add(&added(bytes(CERTIFICATE)));
-        assert_eq!(add(&model, added(bytes(CERTIFICATE))), Ok(Vec::new()));
+        assert_eq!(add(&model.authorities, added(bytes(CERTIFICATE))), Ok(Vec::new()));
         assert_eq!(
-            retire(&model, retirement(first)),
+            retire(&model.authorities, retirement(first)),
             Err(Rejection::LastAuthority)
         );
         let full = Rejection::ListFull {
@@ -293,24 +293,24 @@ mod tests {
             limit: MAX_AUTHORITIES,
         };
         assert_eq!(
-            add(&model, added(certificate_with_other_key(1))),
+            add(&model.authorities, added(certificate_with_other_key(1))),
             Err(full.clone()),
             "the unnamed one is trusted still"
         );
         model.authorities.retire(&retirement([1; 32]));
         assert_eq!(
-            add(&model, added(certificate_with_other_key(1)))
+            add(&model.authorities, added(certificate_with_other_key(1)))
                 .unwrap()
                 .len(),
             1
         );
         model.authorities.add(&added(certificate_with_other_key(1)));
-        assert_eq!(add(&model, added(certificate_with_other_key(2))), Err(full));
-        assert_eq!(retire(&model, retirement(first)).unwrap().len(), 1);
+        assert_eq!(add(&model.authorities, added(certificate_with_other_key(2))), Err(full));
+        assert_eq!(retire(&model.authorities, retirement(first)).unwrap().len(), 1);
         model.authorities.retire(&retirement(first));
-        assert_eq!(retire(&model, retirement(first)), Ok(Vec::new()));
+        assert_eq!(retire(&model.authorities, retirement(first)), Ok(Vec::new()));
         assert_eq!(
-            add(&model, added(bytes(CERTIFICATE))),
+            add(&model.authorities, added(bytes(CERTIFICATE))),
             Err(Rejection::AuthorityRetired)
         );
         assert!(model.is_authority_retired(&first));
@@ -353,7 +353,7 @@ mod tests {
             list: "authorities",
             limit: MAX_AUTHORITIES,
         };
-        assert_eq!(add(&model, added(certificate_with_other_key(2))), Err(full));
+        assert_eq!(add(&model.authorities, added(certificate_with_other_key(2))), Err(full));
     }
 
     #[test]
@@ -371,10 +371,10 @@ mod tests {
             list,
             limit: MAX_AUTHORITIES_EVER,
         };
-        assert_eq!(add(&model, added(certificate_with_other_key(1))), Err(full));
+        assert_eq!(add(&model.authorities, added(certificate_with_other_key(1))), Err(full));
         let long = vec![0; MAX_CERTIFICATE_BYTES + 1];
         assert!(matches!(
-            add(&model, added(long)),
+            add(&model.authorities, added(long)),
             Err(Rejection::TooMany {
                 field: "certificate",
                 ..

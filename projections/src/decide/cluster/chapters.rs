@@ -19,7 +19,8 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use super::states::States;
-use crate::decide::{CommandBody, Model, Rejection};
+use super::hosts::Hosts;
+use crate::decide::Rejection;
 
 /// The maximum number of chapters in the model. That is about ten megabytes, or three months at one
 /// chapter every two minutes. A dropped chapter accepts no more witnesses, and its attack data is
@@ -196,16 +197,15 @@ impl Chapters {
     }
 }
 
-/// The chapter that the leader should cut now: at midnight (UTC), or when the open one reaches its
-/// limits.
-pub fn due_cut(
-    model: &Model,
+/// Whether the leader should cut a chapter after the entry `last`: at midnight (UTC), or when the
+/// open one reaches its limits.
+pub(crate) fn is_cut_due(
+    chapters: &Chapters,
+    last: LogIndex,
     now: Timestamp,
     limits: &ChapterLimits,
     stats: &LogStats,
-) -> Option<CommandBody> {
-    let chapters = model.chapters();
-    let last = model.applied();
+) -> bool {
     let previous_last = chapters
         .last_cut
         .map_or(LogIndex::default(), |(_, last)| last);
@@ -214,7 +214,7 @@ pub fn due_cut(
         .open_since
         .is_some_and(|since| day_of(since) < day_of(now));
     let is_full = limits.entries <= entries || limits.bytes <= stats.bytes;
-    (entries > 0 && (is_of_yesterday || is_full)).then_some(CommandBody::CutChapter { last })
+    entries > 0 && (is_of_yesterday || is_full)
 }
 
 fn day_of(at: Timestamp) -> u64 {
@@ -226,10 +226,10 @@ fn next_chapter_number(chapter: Option<ChapterNumber>) -> ChapterNumber {
 }
 
 /// Decides on a cut: it must follow the previous one, and its last entry must exist.
-pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>, Rejection> {
-    let previous_cut = model.chapters.last_cut;
+pub(in crate::decide) fn cut(chapters: &Chapters, applied: LogIndex, last: LogIndex) -> Result<Vec<Event>, Rejection> {
+    let previous_cut = chapters.last_cut;
     let least = previous_cut.map_or(1, |(_, last)| last.get().saturating_add(1));
-    let most = model.applied().get();
+    let most = applied.get();
     if !(least..=most).contains(&last.get()) {
         return Err(Rejection::OutOfRange {
             field: "last",
@@ -244,10 +244,9 @@ pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>
 
 /// Decides on a seal: one for each chapter, in order, since each seal depends on the previous one.
 pub(in crate::decide) fn seal(
-    model: &Model,
+    chapters: &Chapters,
     sealed: ChapterSealed,
 ) -> Result<Vec<Event>, Rejection> {
-    let chapters = &model.chapters;
     let chapter = sealed.chapter;
     let state = chapters
         .get(chapter)
@@ -265,7 +264,8 @@ pub(in crate::decide) fn seal(
 /// Decides on a host's signature of a seal: the chapter must be sealed and the host's key known. A
 /// second signature changes nothing. The caller checks the signature itself.
 pub(in crate::decide) fn witness(
-    model: &Model,
+    chapters: &Chapters,
+    hosts: &Hosts,
     witnessed: SealWitnessed,
 ) -> Result<Vec<Event>, Rejection> {
     let SealWitnessed {
@@ -275,7 +275,7 @@ pub(in crate::decide) fn witness(
     } = &witnessed;
     let host = *host;
     let bytes = signature.len();
-    if model.host_key(host).is_none() {
+    if hosts.key(host).is_none() {
         return Err(Rejection::NoKey { host });
     }
     if bytes != SIGNATURE_BYTES {
@@ -285,7 +285,7 @@ pub(in crate::decide) fn witness(
             expected: SIGNATURE_BYTES,
         });
     }
-    let (state, _) = model.chapters.require_sealed(*chapter)?;
+    let (state, _) = chapters.require_sealed(*chapter)?;
     if state.witnesses.contains(&host) {
         return Ok(Vec::new());
     }
@@ -294,13 +294,12 @@ pub(in crate::decide) fn witness(
 
 /// Decides on the hash of a host's saved state: the chapter must be sealed.
 pub(in crate::decide) fn announce_state(
-    model: &Model,
+    chapters: &Chapters,
     saved: StateSaved,
 ) -> Result<Vec<Event>, Rejection> {
-    model.chapters.require_sealed(saved.chapter)?;
+    chapters.require_sealed(saved.chapter)?;
     Ok(Vec::from_iter(
-        model
-            .chapters
+        chapters
             .states
             .is_unrecorded(&saved)
             .then(|| saved.into()),
@@ -310,17 +309,17 @@ pub(in crate::decide) fn announce_state(
 /// Decides on erasing all attack data up to a chapter, which must be sealed, not erased yet and old
 /// enough.
 pub(in crate::decide) fn erase(
-    model: &Model,
+    chapters: &Chapters,
     chapter: ChapterNumber,
     by: Actor,
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
-    if let Some((upto, _)) = model.chapters.erased_upto
+    if let Some((upto, _)) = chapters.erased_upto
         && chapter <= upto
     {
         return Err(Rejection::AlreadyErased { chapter, upto });
     }
-    let (&Chapter { last, cut_at, .. }, _) = model.chapters.require_sealed(chapter)?;
+    let (&Chapter { last, cut_at, .. }, _) = chapters.require_sealed(chapter)?;
     let free_from = cut_at.after(MIN_AGE_FOR_ERASURE);
     if at < free_from {
         return Err(Rejection::ChapterTooYoung { chapter, free_from });
@@ -331,7 +330,7 @@ pub(in crate::decide) fn erase(
 /// Decides on a roll-up: the attack counts that remain after a chapter's attacks are erased. It is
 /// recorded once, before the erasure.
 pub(in crate::decide) fn roll_up(
-    model: &Model,
+    chapters: &Chapters,
     chapter: ChapterNumber,
     counts: Vec<AttackCount>,
 ) -> Result<Vec<Event>, Rejection> {
@@ -344,12 +343,12 @@ pub(in crate::decide) fn roll_up(
             limit: MAX_ROLLED_UP,
         });
     }
-    if let Some((upto, _)) = model.chapters.erased_upto
+    if let Some((upto, _)) = chapters.erased_upto
         && chapter <= upto
     {
         return Err(Rejection::AlreadyErased { chapter, upto });
     }
-    let (state, _) = model.chapters.require_sealed(chapter)?;
+    let (state, _) = chapters.require_sealed(chapter)?;
     if state.is_rolled_up {
         return Ok(Vec::new());
     }

@@ -1,20 +1,15 @@
-//! The cluster's hosts: their state, and the rules for enrolling and removing them.
+//! The cluster's hosts: their state, and the rules for what they report and how they are switched.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-use log_format::event::{
-    Actor, AddressReleased, DenylistEvent, EnforcementMode, Event, HostActive, HostEnrolled,
-    HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostReplaced, HostRole,
-    HostSwitched, ProtectionTested, ReleaseCause, SpoolDropped, Text,
-};
-use log_format::ids::{HostId, Incarnation, JoinTokenId, Origin};
+use log_format::event::{Actor, EnforcementMode, Event, HostActive, HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole, HostSwitched, ProtectionTested, SpoolDropped, Text};
+use log_format::ids::{OriginSequence, HostId, Incarnation, Origin};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::address::{canonical, special_meaning};
-use crate::decide::{Model, RefusalText, Rejection, Times};
+use crate::decide::{Rejection};
 
 /// The maximum number of hosts, including removed ones, whose ids are never reused. A hosting
 /// cluster has tens of hosts.
@@ -80,11 +75,11 @@ impl Exclusion {
 /// A host in the decision model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Host {
-    name: Text,
-    addresses: BTreeSet<IpAddr>,
-    peer: Option<SocketAddr>,
-    role: HostRole,
-    state: HostState,
+    pub(crate) name: Text,
+    pub(crate) addresses: BTreeSet<IpAddr>,
+    pub(crate) peer: Option<SocketAddr>,
+    pub(crate) role: HostRole,
+    pub(crate) state: HostState,
     /// The key with which the host signs chapter seals; `None` until it has announced one.
     key: Option<[u8; 32]>,
     /// The incarnation with which the host announced its first key. No other incarnation is valid.
@@ -132,6 +127,33 @@ pub(crate) struct Hosts {
 }
 
 impl Hosts {
+    /// The highest id that a host has ever had.
+    pub(crate) fn highest_id(&self) -> Option<HostId> {
+        self.by_id.keys().next_back().copied()
+    }
+
+    pub(crate) fn count_with_removed(&self) -> usize {
+        self.by_id.len()
+    }
+
+    /// Whether a host joined with a token for a sensor. Such a host may only report about itself.
+    pub(crate) fn is_sensor_only(&self, host: HostId) -> bool {
+        self.role(host) == Some(HostRole::SensorOnly)
+    }
+
+    pub(crate) fn is_witness(&self, host: HostId) -> bool {
+        self.role(host) == Some(HostRole::Witness)
+    }
+
+    /// Whether a host is active; `None` if it is no member.
+    pub(crate) fn is_active(&self, host: HostId) -> Option<bool> {
+        match self.state(host)? {
+            HostState::Active => Some(true),
+            HostState::Inactive { .. } => Some(false),
+            HostState::Removed => None,
+        }
+    }
+
     /// The host with this address.
     pub(crate) fn owner(&self, address: IpAddr) -> Option<HostId> {
         self.owners.get(&address).copied()
@@ -218,13 +240,13 @@ impl Hosts {
         self.member(host).and_then(|host| host.exclusion.as_ref())
     }
 
-    fn member(&self, host: HostId) -> Option<&Host> {
+    pub(crate) fn member(&self, host: HostId) -> Option<&Host> {
         self.by_id
             .get(&host)
             .filter(|host| host.state != HostState::Removed)
     }
 
-    fn other_members(&self, except: HostId) -> impl Iterator<Item = (HostId, &Host)> {
+    pub(crate) fn other_members(&self, except: HostId) -> impl Iterator<Item = (HostId, &Host)> {
         let members = self
             .by_id
             .iter()
@@ -339,299 +361,19 @@ impl Hosts {
     }
 }
 
-/// Decides on the enrolment of a configured host, or on a correction of its data.
-pub(in crate::decide) fn enrol(
-    model: &Model,
-    host: HostId,
-    name: Text,
-    addresses: Vec<IpAddr>,
-    peer: Option<SocketAddr>,
-    now: Timestamp,
-) -> Result<Vec<Event>, Rejection> {
-    let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
-    check_enrolment(model, host, addresses.len())?;
-    let existing = model.hosts.member(host);
-    let peer = peer.or(existing.and_then(|existing| existing.peer));
-    let role = existing.map_or(HostRole::VoterCapable, |existing| existing.role);
-    let is_unchanged = |existing: &Host| {
-        let Host {
-            name: old_name,
-            addresses: old_addresses,
-            peer: old_peer,
-            role: _,
-            state,
-            key: _,
-            incarnation: _,
-            switch: _,
-            switched_at: _,
-            exclusion: _,
-        } = existing;
-        (old_name, old_addresses, old_peer, state) == (&name, &addresses, &peer, &HostState::Active)
-    };
-    if existing.is_some_and(is_unchanged) {
-        return Ok(Vec::new());
-    }
-    let addresses = addresses.into_iter().collect();
-    Ok(enrol_and_release(
-        model,
-        HostEnrolled {
-            host,
-            name,
-            addresses,
-            peer,
-            role,
-            token: None,
-        },
-        now,
-    ))
-}
 
-/// A host that asks to join.
-pub(in crate::decide) struct JoinRequest {
-    pub(in crate::decide) token: JoinTokenId,
-    pub(in crate::decide) name: Text,
-    pub(in crate::decide) addresses: Vec<IpAddr>,
-    pub(in crate::decide) peer: SocketAddr,
-    pub(in crate::decide) is_witness: bool,
-}
 
-/// Decides on a host that joins with a token. The caller has verified that the host knows the
-/// token's secret.
-pub(in crate::decide) fn join(
-    model: &Model,
-    joining: JoinRequest,
-    now: Times,
-) -> Result<Vec<Event>, Rejection> {
-    let JoinRequest {
-        token,
-        name,
-        addresses,
-        peer,
-        is_witness,
-    } = joining;
-    let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
-    let allowed_role = model.join_tokens.require_usable(token, now)?.role;
-    let former = former_identity(model, &name, &addresses, peer);
-    let role = role_of_joiner(model, allowed_role, is_witness, former)?;
-    model.license.require_room_for_host(
-        model.hosts.members().count() - usize::from(former.is_some()),
-        now.log,
-    )?;
-    let host = next_host_id(model)?;
-    check_enrolment(model, host, addresses.len())?;
-    if name.as_bytes().trim_ascii().is_empty() {
-        return Err(Rejection::BlankEntry { field: "name" });
-    }
-    for (host, other) in model.hosts.other_members(former.unwrap_or(host)) {
-        if other.name == name {
-            return Err(Rejection::NameTaken {
-                name: name.visible(),
-                host,
-            });
-        }
-        if other.peer == Some(peer) {
-            return Err(Rejection::PeerTaken { peer, host });
-        }
-    }
-    // Hosts on one machine may share its loopback addresses.
-    for address in addresses
-        .iter()
-        .copied()
-        .filter(|address| special_meaning(*address).is_none())
-    {
-        if let Some(host) = model
-            .hosts
-            .owner(address)
-            .filter(|owner| Some(*owner) != former)
-        {
-            return Err(Rejection::AddressTaken { address, host });
-        }
-    }
-    let addresses = addresses.into_iter().collect();
-    let peer = Some(peer);
-    let token = Some(token);
-    let joined = enrol_and_release(
-        model,
-        HostEnrolled {
-            host,
-            name,
-            addresses,
-            peer,
-            role,
-            token,
-        },
-        now.log,
-    );
-    Ok([
-        joined,
-        former
-            .map(|former| replace_former_identity(model, former, host, role))
-            .transpose()?
-            .unwrap_or_default(),
-    ]
-    .concat())
-}
 
-/// Finds the identity that a joining host had before its reinstallation: an inactive host with the
-/// same name, and with an address from which the joining host has connected.
-fn former_identity(
-    model: &Model,
-    name: &Text,
-    proven_addresses: &BTreeSet<IpAddr>,
-    peer: SocketAddr,
-) -> Option<HostId> {
-    let is_former_identity = |(_, host): &(HostId, &Host)| {
-        let is_own = |address: &IpAddr| {
-            special_meaning(*address).is_none() || host.peer.is_none_or(|address| address == peer)
-        };
-        host.name == *name
-            && matches!(host.state, HostState::Inactive { .. })
-            && host.addresses.intersection(proven_addresses).any(is_own)
-    };
-    model
-        .hosts
-        .other_members(HostId::default())
-        .find(is_former_identity)
-        .map(|(id, _)| id)
-}
 
-/// Replaces a host's former identity. The former id is removed for good, with its vote and its
-/// keys.
-fn replace_former_identity(
-    model: &Model,
-    former: HostId,
-    host: HostId,
-    role: HostRole,
-) -> Result<Vec<Event>, Rejection> {
-    let other_role = model
-        .hosts
-        .role(former)
-        .filter(|host_role| *host_role != role);
-    let obstacle = other_role.map(|host_role| {
-        format!(
-            "it was {}; join as that, or remove it first",
-            host_role.name()
-        )
-    });
-    if let Some(why) = obstacle.or_else(|| model.compute.why_cannot_replace(former)) {
-        let detail = format!("this machine cannot take the place of host {former}, since {why}");
-        return Err(crate::decide::Refused::conflict("still_in_use", detail).into());
-    }
-    Ok(vec![
-        HostReplaced { former, host }.into(),
-        HostRemoved {
-            host: former,
-            by: Actor::System,
-        }
-        .into(),
-    ])
-}
 
-/// The role of a joining host. A cluster has at most one witness, so each majority of several
-/// voters includes a host with the CA's key, to which the witness can transfer the leadership.
-fn role_of_joiner(
-    model: &Model,
-    allowed_role: HostRole,
-    is_witness: bool,
-    former: Option<HostId>,
-) -> Result<HostRole, Rejection> {
-    let refuse =
-        |detail: RefusalText| Err(crate::decide::Refused::conflict("not_a_voter", detail).into());
-    let existing_witness = model
-        .hosts
-        .members()
-        .find(|member| member.role == HostRole::Witness && Some(member.host) != former);
-    match (allowed_role, is_witness, existing_witness) {
-        (HostRole::VoterCapable | HostRole::SensorOnly, false, _) => Ok(allowed_role),
-        (HostRole::SensorOnly, true, _) => refuse(RefusalText::advised(
-            "a witness votes, and this token is sensor-only",
-            "make one without --role",
-        )),
-        (_, _, Some(Member { host, .. })) => refuse(
-            format!("host {host} is the witness, and a cluster has only one; remove it first")
-                .into(),
-        ),
-        (_, _, None) => Ok(HostRole::Witness),
-    }
-}
 
-/// The id after the highest one ever used: ids of removed hosts are never reused.
-fn next_host_id(model: &Model) -> Result<HostId, Rejection> {
-    let highest = model
-        .hosts
-        .by_id
-        .last_key_value()
-        .map_or(0, |(host, _)| host.get());
-    #[cfg(bug = "host_id_reused")]
-    let highest = match log_format::planted::is_on("host_id_reused") {
-        true => model
-            .hosts
-            .members()
-            .last()
-            .map_or(0, |member| member.host.get()),
-        false => highest,
-    };
-    let full = Rejection::ListFull {
-        list: "hosts",
-        limit: MAX_HOSTS,
-    };
-    highest.checked_add(1).map(HostId::new).ok_or(full)
-}
 
-/// Enrols a host and releases its addresses, which may have been blocked before.
-fn enrol_and_release(model: &Model, enrolled: HostEnrolled, now: Timestamp) -> Vec<Event> {
-    let released = release_events(model, &enrolled.addresses, now);
-    [vec![Event::Host(HostEvent::Enrolled(enrolled))], released].concat()
-}
 
-/// The events that lift the blocks of these addresses, which now belong to a host.
-pub(super) fn release_events(model: &Model, addresses: &[IpAddr], now: Timestamp) -> Vec<Event> {
-    let blocked = addresses
-        .iter()
-        .copied()
-        .filter(|address| model.addresses.is_listed(*address, now));
-    let released = blocked.map(|source| {
-        let cause = ReleaseCause::Manual { by: Actor::System };
-        Event::Denylist(DenylistEvent::AddressReleased(AddressReleased {
-            source,
-            cause,
-        }))
-    });
-    released.collect()
-}
 
-fn check_enrolment(model: &Model, host: HostId, address_count: usize) -> Result<(), Rejection> {
-    if host == HostId::default() {
-        return Err(Rejection::UnknownHost { host });
-    }
-    if address_count > MAX_ADDRESSES_OF_HOST {
-        return Err(Rejection::TooMany {
-            field: "addresses",
-            count: address_count,
-            limit: MAX_ADDRESSES_OF_HOST,
-        });
-    }
-    #[cfg(bug = "host_id_reused")]
-    if log_format::planted::is_on("host_id_reused") {
-        return Ok(());
-    }
-    match model.hosts.state(host) {
-        Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
-        None if model.hosts.by_id.len() >= MAX_HOSTS => Err(Rejection::ListFull {
-            list: "hosts",
-            limit: MAX_HOSTS,
-        }),
-        None if model.hosts.members().count() >= MAX_MEMBERS => Err(Rejection::ListFull {
-            list: "hosts",
-            limit: MAX_MEMBERS,
-        }),
-        Some(HostState::Active | HostState::Inactive { .. }) | None => Ok(()),
-    }
-}
 
 /// Decides on marking a host as active.
-pub(in crate::decide) fn mark_active(model: &Model, host: HostId) -> Result<Vec<Event>, Rejection> {
-    match model.hosts.state(host) {
+pub(in crate::decide) fn mark_active(hosts: &Hosts, host: HostId) -> Result<Vec<Event>, Rejection> {
+    match hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
         Some(HostState::Active) => Ok(Vec::new()),
@@ -641,11 +383,11 @@ pub(in crate::decide) fn mark_active(model: &Model, host: HostId) -> Result<Vec<
 
 /// Decides on marking a host as inactive.
 pub(in crate::decide) fn mark_inactive(
-    model: &Model,
+    hosts: &Hosts,
     inactive: HostInactive,
 ) -> Result<Vec<Event>, Rejection> {
     let host = inactive.host;
-    match model.hosts.state(host) {
+    match hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
         Some(HostState::Inactive { .. }) => Ok(Vec::new()),
@@ -656,17 +398,17 @@ pub(in crate::decide) fn mark_inactive(
 /// Decides on a host's key. Only the host itself may announce it, and its first key fixes its
 /// incarnation.
 pub(in crate::decide) fn announce_key(
-    model: &Model,
+    hosts: &Hosts,
     origin: &Origin,
     announced: HostKeyAnnounced,
 ) -> Result<Vec<Event>, Rejection> {
     let HostKeyAnnounced { host, key } = announced;
-    require_own_report(model, origin, host)?;
-    let known_incarnation = model.hosts.member(host).and_then(|host| host.incarnation);
+    require_own_report(hosts, origin, host)?;
+    let known_incarnation = hosts.member(host).and_then(|host| host.incarnation);
     if known_incarnation.is_some_and(|known_incarnation| known_incarnation != origin.incarnation) {
         return Err(Rejection::IncarnationMismatch { host });
     }
-    if model.hosts.key(host) == Some(key) {
+    if hosts.key(host) == Some(key) {
         return Ok(Vec::new());
     }
     Ok(vec![announced.into()])
@@ -676,15 +418,15 @@ pub(in crate::decide) fn announce_key(
 /// Only the host itself may report it. A repeated order to stop blocking is a new one, with its own
 /// note.
 pub(in crate::decide) fn switch(
-    model: &Model,
+    hosts: &Hosts,
     origin: &Origin,
     observed_at: Timestamp,
     switched: HostSwitched,
 ) -> Result<Vec<Event>, Rejection> {
-    require_own_report(model, origin, switched.host)?;
+    require_own_report(hosts, origin, switched.host)?;
     let is_new = switched.mode == EnforcementMode::Watch
-        && model.hosts.switched_at(switched.host) < observed_at;
-    if model.hosts.switch(switched.host) == switched.mode && !is_new {
+        && hosts.switched_at(switched.host) < observed_at;
+    if hosts.switch(switched.host) == switched.mode && !is_new {
         return Ok(Vec::new());
     }
     Ok(vec![switched.into()])
@@ -693,16 +435,16 @@ pub(in crate::decide) fn switch(
 /// Decides on excluding a host from protection or including it again. Any host may ask for it. An
 /// order that changes neither mode nor reason gives no event.
 pub(in crate::decide) fn set_mode(
-    model: &Model,
+    hosts: &Hosts,
     order: HostModeSet,
 ) -> Result<Vec<Event>, Rejection> {
     let host = order.host;
-    match model.hosts.state(host) {
+    match hosts.state(host) {
         None => return Err(Rejection::UnknownHost { host }),
         Some(HostState::Removed) => return Err(Rejection::HostRemoved { host }),
         Some(HostState::Active | HostState::Inactive { .. }) => {}
     }
-    let is_same = match (model.hosts.exclusion(host), order.mode) {
+    let is_same = match (hosts.exclusion(host), order.mode) {
         (None, EnforcementMode::Block) => true,
         (Some(exclusion), EnforcementMode::Watch) => exclusion.note == order.note,
         (None, EnforcementMode::Watch) | (Some(_), EnforcementMode::Block) => false,
@@ -716,19 +458,20 @@ pub(in crate::decide) fn set_mode(
 
 /// Records a test of a host's protection. Only the tested host may report it.
 pub(in crate::decide) fn record_test(
-    model: &Model,
+    hosts: &Hosts,
     origin: &Origin,
     tested: ProtectionTested,
 ) -> Result<Vec<Event>, Rejection> {
-    require_own_report(model, origin, tested.host)?;
+    require_own_report(hosts, origin, tested.host)?;
     Ok(vec![tested.into()])
 }
 
 /// Decides on the observations that a host's spool dropped. Only the host itself may report them.
 pub(in crate::decide) fn record_dropped_observations(
-    model: &Model,
+    hosts: &Hosts,
     origin: &Origin,
     dropped: SpoolDropped,
+    acknowledged: OriginSequence,
 ) -> Result<Vec<Event>, Rejection> {
     let SpoolDropped {
         host,
@@ -736,7 +479,7 @@ pub(in crate::decide) fn record_dropped_observations(
         to,
         count,
     } = dropped;
-    require_own_report(model, origin, host)?;
+    require_own_report(hosts, origin, host)?;
     // Zero means unknown. A range that ends before it begins allows no other count.
     let field = "count";
     let least = u64::from(to < from);
@@ -752,7 +495,7 @@ pub(in crate::decide) fn record_dropped_observations(
             most,
         });
     }
-    if to <= model.acknowledged_sequence(host, origin.incarnation) {
+    if to <= acknowledged {
         return Ok(Vec::new());
     }
     Ok(vec![dropped.into()])
@@ -760,7 +503,7 @@ pub(in crate::decide) fn record_dropped_observations(
 
 /// Refuses reports about other hosts, and reports of hosts outside the cluster.
 pub(in crate::decide) fn require_own_report(
-    model: &Model,
+    hosts: &Hosts,
     origin: &Origin,
     host: HostId,
 ) -> Result<(), Rejection> {
@@ -770,73 +513,20 @@ pub(in crate::decide) fn require_own_report(
             speaker: origin.host,
         });
     }
-    match model.hosts.state(host) {
+    match hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
         Some(HostState::Active | HostState::Inactive { .. }) => Ok(()),
     }
 }
 
-/// Decides on removing a host; the last one must stay.
-pub(in crate::decide) fn remove(
-    model: &Model,
-    removed: HostRemoved,
-) -> Result<Vec<Event>, Rejection> {
-    let host = removed.host;
-    if let Some(server) = model
-        .compute
-        .servers()
-        .find(|server| server.place.host == host)
-    {
-        let name = &server.profile.name;
-        let fault = format!("the virtual server {name} lives on this host");
-        let detail = match model
-            .compute
-            .taken_over_by(server.id)
-            .map(|away| &away.site)
-        {
-            Some(site) => RefusalText::advised(
-                fault,
-                format!(
-                    "fetch it to another one with `palisade site failback {site} {name} --to HOST` first"
-                ),
-            ),
-            None => format!("{fault}; move it, take it over or delete it first").into(),
-        };
-        return Err(crate::decide::Refused::conflict("still_in_use", detail).into());
-    }
-    let has_other_host_with_role = |role| {
-        model
-            .hosts
-            .other_members(host)
-            .any(|(_, other)| other.role == role)
-    };
-    if model.hosts.member(host).is_some()
-        && has_other_host_with_role(HostRole::Witness)
-        && !has_other_host_with_role(HostRole::VoterCapable)
-    {
-        let detail =
-            "a witness cannot lead a cluster alone; let another host join first".to_owned();
-        return Err(crate::decide::Refused::conflict("last_host", detail).into());
-    }
-    match model.hosts.state(host) {
-        None => Err(Rejection::UnknownHost { host }),
-        Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
-        Some(HostState::Active | HostState::Inactive { .. })
-            if model.hosts.other_members(host).next().is_none() =>
-        {
-            Err(Rejection::LastHost { host })
-        }
-        Some(HostState::Active | HostState::Inactive { .. }) => Ok(vec![removed.into()]),
-    }
-}
 
 /// Decides on a new leader as far as the log can tell: it must belong to the cluster.
 pub(in crate::decide) fn check_leadership_transfer(
-    model: &Model,
+    hosts: &Hosts,
     to: HostId,
 ) -> Result<Vec<Event>, Rejection> {
-    match model.hosts.state(to) {
+    match hosts.state(to) {
         None => Err(Rejection::UnknownHost { host: to }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host: to }),
         Some(HostState::Active | HostState::Inactive { .. }) => Ok(Vec::new()),

@@ -20,7 +20,7 @@ use log_format::ids::{HostId, JoinTokenId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{CLOCK_TOLERANCE, Model, Rejection, Times};
+use crate::decide::{CLOCK_TOLERANCE, Rejection, Times};
 
 /// The maximum and default lifetime of a token: long enough to type it on another machine.
 pub const MAX_JOIN_TOKEN_SECONDS: u64 = 900;
@@ -166,7 +166,7 @@ fn is_remembered(token: &JoinToken, at: Timestamp) -> bool {
 
 /// Decides on a new token that is valid for `seconds`.
 pub(in crate::decide) fn issue(
-    model: &Model,
+    join_tokens: &JoinTokens,
     token: JoinTokenId,
     verifier: [u8; 32],
     role: HostRole,
@@ -183,11 +183,10 @@ pub(in crate::decide) fn issue(
             most: MAX_JOIN_TOKEN_SECONDS,
         });
     }
-    if model.join_tokens.get(token).is_some() {
+    if join_tokens.get(token).is_some() {
         return Err(Rejection::JoinTokenExists { token });
     }
-    if model
-        .join_tokens
+    if join_tokens
         .by_id
         .values()
         .filter(|token| is_remembered(token, now.log))
@@ -217,12 +216,11 @@ pub(in crate::decide) fn issue(
 
 /// Decides on a revocation. A used token cannot be revoked; remove its host instead.
 pub(in crate::decide) fn revoke(
-    model: &Model,
+    join_tokens: &JoinTokens,
     revoked: JoinTokenRevoked,
 ) -> Result<Vec<Event>, Rejection> {
     let token = revoked.token;
-    match model
-        .join_tokens
+    match join_tokens
         .get(token)
         .map(|join_token| join_token.state)
     {

@@ -10,7 +10,6 @@ use log_format::event::{DenylistEvent, Event, MembershipEvent, SettingChange, Se
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{CommandBody, Expiry};
 
 /// How far the log may be ahead of a clock before one of them counts as wrong.
 pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(120);
@@ -76,13 +75,12 @@ impl LogTime {
     pub(in crate::decide) fn adjust_end_times(
         self,
         events: &mut [Event],
-        command: &CommandBody,
+        is_absolute_date: impl Fn(Timestamp) -> bool,
         now: Times,
     ) {
         if self.ahead.is_none() || !now.is_log_ahead() {
             return;
         }
-        let is_absolute_date = |end| matches!(command, CommandBody::ListNetworks { items, .. } if items.iter().any(|item| item.expiry == Expiry::At(end)));
         for end in events
             .iter_mut()
             .filter_map(end_time_mut)

@@ -1,102 +1,167 @@
-//! Decides the commands about servers, about the tasks that create, copy and move them, and about
-//! the schedules that start such tasks. See docs/internals/tasks.md.
+//! The aggregate of the subjects about servers: from `inventory` up to `tasks`, each of which uses
+//! only those before it. See docs/internals/tasks.md.
 //!
-//! [`Compute`] is the state. Only applying events (the *fold*) changes it. `Rules` reads it, and
-//! turns a command into events or a refusal. Each folder adds its methods to these two types.
-//! `dispatch` calls into the folders, and their imports form no cycle.
-//!
-//! Terms used throughout: a *place* is a host with one of its pools. A *leftover* is a volume or
-//! snapshot that a host has yet to remove. A server's *epoch* rises when it gets another host or
-//! volume, so that late requests are refused. A host is *silent* when the cluster receives nothing
-//! from it, and *away* when it is silent or has announced its stop. A *job* is a schedule of
-//! replication or backups.
+//! [`Compute`] holds the state of all of them. `dispatch` hands each command to the rules of its
+//! subject, which turn it into events or a refusal. `fold` hands each event to its subject, and
+//! nothing else changes the state.
 
 mod command;
-mod copies;
-mod customers;
+mod customer_commands;
 mod dispatch;
-mod failover;
-mod leftovers;
-mod networks;
-mod rules;
-mod servers;
-mod sites;
+mod flat_form;
+mod fold;
 mod state;
-mod tasks;
-mod values;
 
-pub use command::{AddressClaim, Choice, FencingReport, PortsChange, Probed, TestCallCommand};
-pub use command::{
-    BatchCommand, CertificateCommand, CustomerCommand, DefaultsChange, DescriptionChange,
-    NetworkOffer, NewRestore, NewRouting, RecordedSystem, RetentionChange, Retired, RoutineResult,
-    RoutingCommand, Trusted, UsageReport,
-};
-pub use command::{
-    ComputeCommand, FoundRecoveryPoint, IdleWork, IncomingServer, NetworkChange, NewClone,
-    NewImage, NewImport, NewInvitation, NewServer, NicRequest, Pairing, PolicyChange,
-    RemoteCommand, RemoteReport, Report, ReportedServer, ScheduleDefinition, SealedSetup,
-    ServerChange, SourceChange,
-};
-pub use copies::defaults::DEFAULT_POINTS_KEPT;
-pub use copies::protection::ProtectionGap;
-pub use copies::rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
-pub use copies::repositories::check_repository_location;
-pub(crate) use copies::routine::MAX_RESULTS_PER_REPORT;
-pub use copies::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
-pub use customers::customer_lists::MAX_CUSTOMER_ENTRIES;
-pub use customers::first_server::NoCopiesReason;
-pub use customers::lifecycle::Contents;
-pub(in crate::decide) use customers::quotas::check_account_quotas;
-pub use customers::quotas::{amount_text, default_quota};
-pub(in crate::decide) use customers::removal::customer_kept_event;
+pub use crate::copies::DEFAULT_BACKUPS;
+pub use crate::copies::DEFAULT_COPIES;
+pub use crate::copies::DEFAULT_POINTS_KEPT;
+pub use crate::copies::DefaultsChange;
+pub use crate::copies::KeptServer;
+pub use crate::copies::MAX_OFFERS;
+pub(crate) use crate::copies::MAX_RESULTS_PER_REPORT;
+pub use crate::copies::MIN_CYCLE_WITH_START_TIME;
+pub use crate::copies::ProtectionGap;
+pub use crate::copies::RecoveryPointFacts;
+pub use crate::copies::RepositoryState;
+pub use crate::copies::RestoreTestResult;
+pub use crate::copies::Routine;
+pub use crate::copies::Run;
+pub use crate::copies::RunState;
+pub use crate::copies::SLOW_LINK_MBPS;
+pub use crate::copies::ScheduleDefinition;
+pub use crate::copies::ScheduleState;
+pub use crate::copies::Slots;
+pub use crate::copies::Tally;
+pub use crate::copies::check_repository_location;
+pub use crate::copies::describe_bottleneck;
+pub use crate::copies::link_mbps;
+pub use crate::copies::mbps;
+pub use crate::copies::quota_text;
+pub use crate::customers::Contents;
+pub use crate::customers::CustomerCommand;
+pub use crate::customers::CustomerEntry;
+pub use crate::customers::CustomerLists;
+pub use crate::customers::CustomerStage;
+pub use crate::customers::CustomerUsage;
+pub use crate::customers::DescriptionChange;
+pub use crate::customers::FormerCalls;
+pub use crate::customers::KeptCustomer;
+pub use crate::customers::MAX_CUSTOMER_ENTRIES;
+pub use crate::customers::Month;
+pub use crate::customers::NetworkOffer;
+pub use crate::customers::RecordedSystem;
+pub use crate::customers::RetentionChange;
+pub use crate::customers::Unblock;
+pub use crate::customers::UsageBook;
+pub use crate::customers::amount_text;
+pub use crate::inventory::RoutineResult;
+
+pub use crate::customers::default_quota;
+pub use crate::failover::DrainState;
+pub use crate::failover::FailoverHold;
+pub use crate::failover::FenceGap;
+pub use crate::failover::HostTies;
+pub use crate::failover::MAX_BALANCE_MOVES;
+pub use crate::failover::MAX_FAILOVERS_AN_HOUR;
+pub use crate::failover::ManualReason;
+pub use crate::failover::MoveReason;
+pub use crate::failover::Survival;
+pub use crate::inventory::AddedImage;
+pub use crate::inventory::Batch;
+pub use crate::inventory::COLD_START_WAIT;
+pub use crate::inventory::CYCLES;
+pub use crate::inventory::Choice;
+pub use crate::inventory::DEFAULT_GRACE;
+pub use crate::inventory::DEFAULT_MEMORY;
+pub use crate::inventory::Drain;
+pub use crate::inventory::EffectiveDefaults;
+pub use crate::inventory::EngineHost;
+pub use crate::inventory::FencingReport;
+pub use crate::inventory::HostLeases;
+pub use crate::inventory::Limits;
+pub use crate::inventory::MAX_DEADLINE_SECONDS;
+pub use crate::inventory::MAX_GRACE;
+pub use crate::inventory::OutageReason;
+pub use crate::inventory::RecordedTestCall;
+pub use crate::inventory::Recovery;
+pub use crate::inventory::Report;
+pub use crate::inventory::Server;
+pub use crate::inventory::ServerPhase;
+pub use crate::inventory::ServiceReport;
+pub use crate::inventory::StepResult;
+pub use crate::inventory::Task;
+pub use crate::inventory::TestCalls;
+pub use crate::inventory::UsageReport;
+pub use crate::networks::AddressFailover;
+pub use crate::networks::Certificate;
+pub use crate::networks::CertificateCommand;
+pub use crate::networks::CertificateRecord;
+pub use crate::networks::Dependence;
+pub use crate::networks::GatewayFence;
+pub use crate::networks::Holder;
+pub use crate::networks::MoveWarning;
+pub use crate::networks::NetworkChange;
+pub use crate::networks::NewRouting;
+pub use crate::networks::NicRequest;
+pub use crate::networks::PathTrouble;
+pub use crate::networks::PolicyChange;
+pub use crate::networks::PortsChange;
+pub use crate::networks::ProbeVerdict;
+pub use crate::networks::RoutingCommand;
+pub use crate::networks::TunnelState;
+pub use crate::networks::Unreachable;
+pub use crate::networks::check_acme;
+pub use crate::networks::foreign_name_text;
+pub use crate::networks::normalize_dns_name;
+pub use crate::networks::obstacle_text;
+pub use crate::servers::Downtime;
+pub use crate::servers::FoundRecoveryPoint;
+pub use crate::servers::HomeSource;
+pub use crate::servers::IncomingServer;
+pub use crate::servers::KEPT_FOR;
+pub use crate::servers::MAX_RESTARTS_WHEN_SILENT;
+pub use crate::servers::NewClone;
+pub use crate::servers::NewImage;
+pub use crate::servers::NewImport;
+pub use crate::servers::NewRestore;
+pub use crate::servers::NewServer;
+pub use crate::servers::OutageRecord;
+pub use crate::servers::Outages;
+pub use crate::servers::SealedSetup;
+pub use crate::servers::ServerChange;
+pub use crate::servers::TEST_CALL_RETRY;
+pub use crate::servers::TestCallCommand;
+pub use crate::servers::TollGap;
+pub use crate::servers::check_test_account;
+pub use crate::servers::dropped_settings;
+pub use crate::servers::no_test_account_text;
+pub use crate::sites::DEFAULT_KEEP_DAYS;
+pub use crate::sites::INVITATION_LASTS;
+pub use crate::sites::NewInvitation;
+pub use crate::sites::Pairing;
+pub use crate::sites::ReportedServer;
+pub use crate::sites::ReportedState;
+
+pub use crate::sites::ServerAtSite;
+pub use crate::sites::SiteState;
+pub use crate::sites::SourceChange;
+pub use crate::sites::SourceServer;
+pub use crate::sites::site_feed_name;
+pub use crate::tasks::BatchCommand;
+pub use crate::tasks::DEFAULT_AT_ONCE;
+pub use crate::tasks::DEFAULT_DEADLINE_SECONDS;
+pub use crate::tasks::DEFAULT_TIMEOUT_SECONDS;
+pub use crate::tasks::IdleWork;
+pub use crate::tasks::MAX_AT_ONCE;
+pub use crate::tasks::MAX_BATCH_SERVERS;
+pub use crate::tasks::MAX_TIMEOUT_SECONDS;
+pub use crate::tasks::NoCopiesReason;
+pub use command::ComputeCommand;
+pub use command::Retired;
+pub use command::probed::AddressClaim;
+pub use command::probed::Probed;
+pub use command::remote::RemoteCommand;
+pub use command::remote::RemoteReport;
+pub use command::remote::Trusted;
 pub(in crate::decide) use dispatch::decide;
-pub use failover::automatic::{COLD_START_WAIT, FailoverHold, MAX_FAILOVERS_AN_HOUR};
-pub use failover::drain::DrainState;
-pub use failover::faults::OutageReason;
-pub use failover::forecast::{ManualReason, Survival};
-pub use failover::gateway::FenceGap;
-pub use failover::removal::HostTies;
-pub use networks::encryption::{TunnelState, obstacle_text};
-pub use networks::following::{AddressFailover, Dependence, MoveWarning, Unreachable};
-pub use networks::paths::{PathTrouble, ProbeVerdict};
-pub use servers::certificates::{check_acme, foreign_name_text, normalize_dns_name};
-pub use servers::deletion::KEPT_FOR;
-pub use servers::dialling::HomeSource;
-pub use servers::outages::ServiceReport;
-pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
-pub use servers::shared::Recovery;
-pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
-pub use servers::test_calls::{
-    RecordedTestCall, TEST_CALL_RETRY, TestCalls, check_test_account, no_test_account_text,
-};
-pub use servers::toll_fraud::TollGap;
-pub use sites::guards::dropped_settings;
-pub use sites::pairing::{DEFAULT_KEEP_DAYS, INVITATION_LASTS};
-pub use sites::points::{MAX_OFFERS, quota_text};
-pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
-pub use state::batches::Batch;
-pub use state::certificates::{Certificate, CertificateRecord};
-pub use state::copies::RepositoryState;
-pub use state::copies::{RecoveryPointFacts, RestoreTestResult};
-pub use state::customer_limits::Limits;
-pub use state::customer_lists::{CustomerEntry, CustomerLists, Unblock};
-pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, EffectiveDefaults};
-pub use state::failover::Drain;
-pub use state::failover::HostLeases;
-pub use state::fencing::GatewayFence;
-pub use state::kept::{CustomerStage, KeptCustomer, KeptServer};
-pub use state::networks::Holder;
-pub use state::outages::{Downtime, OutageRecord, Outages};
-pub use state::owners::FormerCalls;
-pub use state::routine::Routine;
-pub use state::servers::AddedImage;
-pub use state::sites::{ReportedState, ServerAtSite, SiteState, SourceServer};
-pub use state::task::{Run, RunState, StepResult, Tally, Task};
-pub use state::usage::{CustomerUsage, Month, UsageBook};
-pub use state::{Compute, EngineHost, ScheduleState, Server, ServerPhase};
-pub use tasks::batches::MAX_BATCH_SERVERS;
-pub use tasks::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
-pub use tasks::updates::{
-    DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, MAX_AT_ONCE, MAX_TIMEOUT_SECONDS,
-};
-pub use values::{CYCLES, DEFAULT_GRACE, DEFAULT_MEMORY, MAX_GRACE};
+pub use state::Compute;

@@ -7,6 +7,7 @@ use log_format::event::{
     Addressees, Alert, Event, MailTestRefused, MailTested, MessagesQueued, OutageCause,
     OutageEnded, Privilege, Severity, SubjectKind, Topic, WebhookTested,
 };
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::outbox::{Channel, MAX_WAITING};
@@ -14,8 +15,11 @@ use super::state::Mail;
 use super::{customers, rules};
 use crate::alert_kinds::AlertKind;
 use crate::decide::{
-    ADMINISTRATOR, Accounts, Compute, Model, Server, User, normalise_email, rate_limited_customers,
+    ADMINISTRATOR, Accounts, User, normalise_email, rate_limited_customers,
 };
+use log_format::event::MailChoice;
+
+use crate::decide::mail::rules::MAX_SUBSCRIBERS;
 
 /// The maximum number of customers that are mailed about one change of alerts, since an entry holds
 /// only 1,024 events.
@@ -24,11 +28,10 @@ const MAX_CUSTOMERS: usize = 512;
 /// Whether a customer is notified that an alert has begun or ended. Customers get the alerts about
 /// their own servers, and an alert about a host only if it leaves one of their servers down.
 fn concerns_customer(
-    compute: &Compute,
     alert: &Alert,
     is_beginning: bool,
     customer: &str,
-    now: Timestamp,
+    stays_down: &dyn Fn(ServerId) -> bool,
 ) -> bool {
     let mut customer_servers = alert
         .servers
@@ -39,17 +42,9 @@ fn concerns_customer(
         let is_outage = AlertKind::of(alert).and_then(AlertKind::outage).is_some();
         return customer_servers.next().is_some() && (is_beginning || !is_outage);
     }
-    let stays_down = |server: &Server| {
-        server.is_on
-            && compute.outages().open_of(server.id).is_some()
-            && compute.takeover_of(server).is_none()
-            && !matches!(compute.failover_decision(server, now), Some(Ok(_)))
-    };
     is_beginning
         && alert.severity == Severity::Critical
-        && customer_servers
-            .filter_map(|server| compute.server(server.id))
-            .any(stays_down)
+        && customer_servers.any(|server| stays_down(server.id))
 }
 
 /// Whether a user may get mails about alerts, either all alerts or those about the user's own
@@ -118,55 +113,6 @@ impl Mail {
         (is_current && self.accepted_at.is_some()).then(|| refused.into())
     }
 
-    /// Whether a user wants mails about alerts. For a user who has not chosen, this is true of a
-    /// configured recipient, and of an administrator once the cluster has defaults.
-    pub fn wants_alerts(&self, user: &User, compute: &Compute) -> bool {
-        let is_listed = || {
-            self.notifications
-                .recipients
-                .iter()
-                .any(|listed| normalise_email(listed) == normalise_email(&user.profile.email))
-        };
-        let is_administrator = compute.defaults().is_some() && user.profile.role == ADMINISTRATOR;
-        self.alert_choices
-            .get(&user.id)
-            .copied()
-            .unwrap_or_else(|| is_administrator || is_listed())
-    }
-
-    /// The provider's addresses that get mails about alerts, if there is a mail server.
-    pub fn alert_addresses(&self, accounts: &Accounts, compute: &Compute) -> Vec<String> {
-        if !self.notifications.is_enabled {
-            return Vec::new();
-        }
-        let has_opted_out = |user: &User| self.alert_choices.get(&user.id) == Some(&false);
-        let listed = self
-            .notifications
-            .recipients
-            .iter()
-            .filter(|listed| !accounts.user_by_email(listed).is_some_and(has_opted_out));
-        let choosers = self
-            .alert_choices
-            .keys()
-            .filter_map(|id| accounts.user(*id));
-        let users = accounts.administrators().chain(choosers).filter(|user| {
-            user.is_active()
-                && rate_limited_customers(&user.profile.customers).is_empty()
-                && self.wants_alerts(user, compute)
-                && may_get_alerts(accounts, user)
-        });
-        let users = users
-            .take(rules::MAX_SUBSCRIBERS)
-            .map(|user| &user.profile.email);
-        // An address that is written in two ways gets one mail.
-        let by_plain_address = BTreeMap::from_iter(
-            users
-                .chain(listed)
-                .map(|address| (normalise_email(address), address)),
-        );
-        by_plain_address.into_values().cloned().collect()
-    }
-
     /// One mail about the entry's first event for each affected customer whose users have chosen
     /// alerts. An address gets them only once its user has signed in, since it may belong to an
     /// outsider.
@@ -226,23 +172,88 @@ impl Mail {
     }
 }
 
-impl Model {
+/// Finds the addresses that get mails.
+#[derive(Debug, Clone, Copy)]
+pub struct Recipients<'a> {
+    pub(crate) mail: &'a Mail,
+    pub(crate) accounts: &'a Accounts,
+    /// Whether the cluster has defaults, under which administrators get alerts unless they opt out.
+    pub(crate) has_defaults: bool,
+}
+
+impl Recipients<'_> {
+    /// Whether a user wants mails about alerts. For a user who has not chosen, this is true of a
+    /// configured recipient, and of an administrator once the cluster has defaults.
+    pub fn wants_alerts(&self, user: &User) -> bool {
+        let is_listed = || {
+            self.mail.notifications
+                .recipients
+                .iter()
+                .any(|listed| normalise_email(listed) == normalise_email(&user.profile.email))
+        };
+        let is_administrator = self.has_defaults && user.profile.role == ADMINISTRATOR;
+        self.mail.alert_choices
+            .get(&user.id)
+            .copied()
+            .unwrap_or_else(|| is_administrator || is_listed())
+    }
+
+    /// The provider's addresses that get mails about alerts, if there is a mail server.
+    pub fn alert_addresses(&self) -> Vec<String> {
+        let accounts = self.accounts;
+        if !self.mail.notifications.is_enabled {
+            return Vec::new();
+        }
+        let has_opted_out = |user: &User| self.mail.alert_choices.get(&user.id) == Some(&false);
+        let listed = self.mail
+            .notifications
+            .recipients
+            .iter()
+            .filter(|listed| !accounts.user_by_email(listed).is_some_and(has_opted_out));
+        let choosers = self.mail
+            .alert_choices
+            .keys()
+            .filter_map(|id| accounts.user(*id));
+        let users = accounts.administrators().chain(choosers).filter(|user| {
+            user.is_active()
+                && rate_limited_customers(&user.profile.customers).is_empty()
+                && self.wants_alerts(user)
+                && may_get_alerts(accounts, user)
+        });
+        let users = users
+            .take(rules::MAX_SUBSCRIBERS)
+            .map(|user| &user.profile.email);
+        // An address that is written in two ways gets one mail.
+        let by_plain_address = BTreeMap::from_iter(
+            users
+                .chain(listed)
+                .map(|address| (normalise_email(address), address)),
+        );
+        by_plain_address.into_values().cloned().collect()
+    }
+
+    /// The addresses that get a kind of notification: the configured recipients, and the users who
+    /// chose it. A user's own choice overrides the list of recipients.
+    pub(crate) fn addresses_for(&self, wants: fn(MailChoice) -> bool) -> Vec<String> {
+        addresses_among(self.mail, self.accounts, wants)
+    }
+
     /// The mails that notify customers of the beginning or the end of these alerts.
     pub(super) fn alert_mails_for_customers(
         &self,
         alerts: &[Alert],
         is_beginning: bool,
+        stays_down: &dyn Fn(ServerId) -> bool,
     ) -> Vec<MessagesQueued> {
-        let now = self.last_accepted_at();
-        self.mail.mails_for_customers(&self.accounts, |customer| {
+        self.mail.mails_for_customers(self.accounts, |customer| {
             alerts
                 .iter()
-                .any(|alert| concerns_customer(&self.compute, alert, is_beginning, customer, now))
+                .any(|alert| concerns_customer(alert, is_beginning, customer, stays_down))
         })
     }
 
     /// The mail that notifies a customer of an unplanned outage.
-    pub(in crate::decide) fn outage_mail_for_customer(
+    pub(crate) fn outage_mail_for_customer(
         &self,
         ended: &OutageEnded,
         now: Timestamp,
@@ -255,14 +266,14 @@ impl Model {
             && self.mail.alerts.is_rate_limited(customer, now);
         (is_reportable && !is_held_back).then(|| {
             self.mail
-                .mails_for_customers(&self.accounts, |other_customer| other_customer == customer)
+                .mails_for_customers(self.accounts, |other_customer| other_customer == customer)
                 .pop()
         })?
     }
 
     /// The mails to the provider's addresses that get alerts, if there are any.
-    pub(in crate::decide) fn mail_to_provider(&self, topics: Vec<Topic>) -> Option<MessagesQueued> {
-        let addresses = self.mail.alert_addresses(&self.accounts, &self.compute);
+    pub(crate) fn mail_to_provider(&self, topics: Vec<Topic>) -> Option<MessagesQueued> {
+        let addresses = self.alert_addresses();
         (!topics.is_empty() && self.mail.is_notifying() && !addresses.is_empty()).then_some(
             MessagesQueued {
                 topics,
@@ -270,4 +281,25 @@ impl Model {
             },
         )
     }
+}
+
+pub(crate) fn addresses_among(mail: &Mail, accounts: &Accounts, wants: fn(MailChoice) -> bool) -> Vec<String> {
+    let mut addresses: BTreeSet<&String> = mail.notifications.recipients.iter().collect();
+    addresses.retain(|listed| {
+        accounts
+            .user_by_email(listed)
+            .is_none_or(|user| wants(mail.choice_of(user)))
+    });
+    let may_know =
+        |user: &&User| user.is_active() && accounts.rights_of(user, None).has(Privilege::SipRead);
+    let chosen = mail.choices.iter().filter(|(_, choice)| wants(**choice));
+    let subscribers = chosen
+        .filter_map(|(id, _)| accounts.user(*id))
+        .filter(may_know);
+    addresses.extend(
+        subscribers
+            .take(MAX_SUBSCRIBERS)
+            .map(|user| &user.profile.email),
+    );
+    addresses.into_iter().cloned().collect()
 }

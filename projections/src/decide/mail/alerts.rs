@@ -15,7 +15,8 @@ use serde::{Deserialize, Serialize};
 use crate::alert_kinds::{
     AlertKind, FRAUD_ALERT_DURATION, SELF_TEST_REMEDY, count_fitting_in_event,
 };
-use crate::decide::{Model, RefusalText, Refused, SYSTEM};
+use super::rules::Rules;
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
 /// The maximum number of open alerts. Each host may open a quarter of them, so that it cannot crowd
 /// out others.
@@ -215,16 +216,16 @@ fn customer_of(alert: &Alert) -> Option<&str> {
 /// Raises those of a host's alerts that the log lacks. A host repeats them until they are in the
 /// log.
 pub(super) fn raise(
-    model: &Model,
+    rules: &Rules<'_>,
     host: HostId,
     mut alerts: Vec<Alert>,
     now: Timestamp,
 ) -> Vec<Event> {
-    let known = &model.mail.alerts;
+    let known = &rules.mail.alerts;
     let mut ids = BTreeSet::new();
     alerts.retain(|alert| {
         let is_own = alert.reporter.is_none_or(|reporter| reporter == host)
-            && may_report(model, host, alert);
+            && may_report(rules, host, alert);
         is_own && known.is_unrecorded(alert, now) && ids.insert(alert.id.clone())
     });
     let open_of_host = known
@@ -246,33 +247,33 @@ pub(super) fn raise(
             .get(&alert.id)
             .map_or(alert.since.min(now), |open| open.alert.since);
     }
-    with_messages(model, alerts, |alert| known.is_held_back(alert, now), true)
+    with_messages(rules, alerts, |alert| known.is_held_back(alert, now), true)
 }
 
 /// Ends each of these alerts that is open and that the host may end.
-pub(super) fn end(model: &Model, host: HostId, requested: &[Alert], now: Timestamp) -> Vec<Event> {
-    let known = &model.mail.alerts;
+pub(super) fn end(rules: &Rules<'_>, host: HostId, requested: &[Alert], now: Timestamp) -> Vec<Event> {
+    let known = &rules.mail.alerts;
     let ids = BTreeSet::from_iter(requested.iter().map(|alert| alert.id.as_str()));
     let open = ids
         .into_iter()
         .filter_map(|id| known.get(id))
         .map(|open| open.alert.clone());
     let alerts = open
-        .filter(|alert| may_report(model, host, alert))
+        .filter(|alert| may_report(rules, host, alert))
         .collect();
     let is_silenced = |alert: &Alert| {
         known.get(&alert.id).is_some_and(|open| open.is_unnotified)
             || known.silenced_until(&alert.id, now).is_some()
     };
-    with_messages(model, alerts, is_silenced, false)
+    with_messages(rules, alerts, is_silenced, false)
 }
 
 pub(super) fn silence(
-    model: &Model,
+    rules: &Rules<'_>,
     silenced: AlertSilenced,
     now: Timestamp,
 ) -> Result<Option<Event>, Refused> {
-    let known = &model.mail.alerts;
+    let known = &rules.mail.alerts;
     if silenced.seconds > MAX_SILENCE_SECONDS {
         let seconds = silenced.seconds.to_string();
         return Err(Refused::invalid(
@@ -297,12 +298,12 @@ pub(super) fn silence(
 
 /// Ends an alert that is based on remembered events, rather than on a cause that still exists.
 pub(super) fn dismiss(
-    model: &Model,
+    rules: &Rules<'_>,
     host: HostId,
     dismissed: AlertDismissed,
     now: Timestamp,
 ) -> Result<Vec<Event>, Refused> {
-    let open = model
+    let open = rules
         .mail
         .alerts
         .get(&dismissed.alert)
@@ -318,7 +319,7 @@ pub(super) fn dismiss(
         );
         return Err(Refused::conflict("not_dismissible", detail));
     }
-    let mut events = end(model, host, std::slice::from_ref(alert), now);
+    let mut events = end(rules, host, std::slice::from_ref(alert), now);
     events.push(
         AlertDismissed {
             kind: alert.kind.clone(),
@@ -330,8 +331,8 @@ pub(super) fn dismiss(
 }
 
 /// A sensor-only host may report only on itself and on the telephone systems that it watches.
-fn may_report(model: &Model, host: HostId, alert: &Alert) -> bool {
-    !model.is_sensor_only(host)
+fn may_report(rules: &Rules<'_>, host: HostId, alert: &Alert) -> bool {
+    !rules.hosts.is_sensor_only(host)
         || (alert.reporter == Some(host)
             && alert.servers.is_empty()
             && matches!(alert.subject.kind, SubjectKind::Host | SubjectKind::System))
@@ -340,14 +341,14 @@ fn may_report(model: &Model, host: HostId, alert: &Alert) -> bool {
 /// The events for alerts that begin or end: first the notified ones with their messages, and then
 /// the silenced ones.
 fn with_messages(
-    model: &Model,
+    rules: &Rules<'_>,
     mut alerts: Vec<Alert>,
     is_silenced: impl Fn(&Alert) -> bool,
     is_beginning: bool,
 ) -> Vec<Event> {
     alerts.truncate(count_fitting_in_event(&alerts));
     let (silenced, notified): (Vec<_>, Vec<_>) = alerts.into_iter().partition(is_silenced);
-    let messages = messages_about(model, &notified, is_beginning);
+    let messages = messages_about(rules, &notified, is_beginning);
     let event = |(alerts, is_silenced)| match is_beginning {
         true => Event::from(AlertsRaised {
             alerts,
@@ -368,14 +369,14 @@ fn with_messages(
 }
 
 /// One mail for all alerts of the entry's first event, and a message to the webhook for each.
-fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<MessagesQueued> {
+fn messages_about(rules: &Rules<'_>, alerts: &[Alert], is_beginning: bool) -> Vec<MessagesQueued> {
     let mut queued = Vec::new();
     if !alerts.is_empty() {
-        queued.extend(model.mail_to_provider(vec![Topic::Alerts {
+        queued.extend(rules.recipients.mail_to_provider(vec![Topic::Alerts {
             ordinal: 0,
             place: None,
         }]));
-        queued.extend(model.alert_mails_for_customers(alerts, is_beginning));
+        queued.extend(rules.recipients.alert_mails_for_customers(alerts, is_beginning, rules.stays_down));
     }
     // Each failed self-test is an incident of its own, which the webhook has already received.
     let is_of_test = |alert: &Alert| {
@@ -387,7 +388,7 @@ fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<Me
         ordinal: 0,
         place: Some(index),
     }));
-    if !topics.is_empty() && !model.settings.webhook.is_empty() {
+    if !topics.is_empty() && rules.has_webhook {
         queued.push(MessagesQueued {
             topics,
             to: Addressees::Webhook,

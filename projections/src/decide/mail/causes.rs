@@ -3,18 +3,20 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
-use log_format::event::{
-    Abuse, AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event,
-    Factor, MailChoice, MailEvent, MessagesQueued, NoteKind, Person, Privilege, Topic,
-};
+use log_format::event::{Abuse, AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event, Factor, MailEvent, MessagesQueued, NoteKind, Person, Topic};
+use log_format::ids::ServerId;
+use super::rules::{Rules, decide};
+use crate::decide::{Command, Rejection, Rights, Times};
 use log_format::time::Timestamp;
 
-use super::rules::MAX_SUBSCRIBERS;
-use super::state::Mail;
-use crate::decide::{Accounts, CommandBody, Model, User, Verdict};
+use crate::decide::mail::addressees::addresses_among;
+use crate::decide::mail::customers::{RATE_LIMITS, REPEAT_AFTER};
+use crate::decide::{Accounts, CommandBody, Model, Verdict};
 use crate::incidents::IncidentKind::{HostActive, HostInactive};
 use crate::incidents::{incident, is_account_fraud, is_unblocked_guessing};
+use super::state::Mail;
 
 /// Appends the messages that a decision causes.
 pub(in crate::decide) fn queue_messages(
@@ -53,7 +55,7 @@ pub(in crate::decide) fn queue_messages(
         queued.extend(
             mail.notifications
                 .each_attack
-                .then(|| super::customers::attack_mail(model, events, at))
+                .then(|| attack_mail(model, events, at))
                 .flatten(),
         );
     }
@@ -75,32 +77,43 @@ pub(in crate::decide) fn queue_messages(
     );
 }
 
-/// The addresses that get a kind of notification: the configured recipients, and the users who
-/// chose it. A user's own choice overrides the list of recipients.
-pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec<String> {
-    addresses_among(&model.mail, &model.accounts, wants)
+/// Decides a command about mail, alerts or the outbox.
+pub(in crate::decide) fn decide_mail(
+    model: &Model,
+    command: &Command,
+    requested: MailEvent,
+    now: Times,
+) -> Result<Vec<Event>, Rejection> {
+    let rights = match &command.by.credential {
+        Some(credential) => model.accounts.rights(&model.sessions, credential, now.clock)?,
+        None => Rights::all(),
+    };
+    let rules = Rules {
+        mail: &model.mail,
+        accounts: &model.accounts,
+        hosts: &model.hosts,
+        recipients: model.recipients(),
+        has_webhook: !model.settings.webhook.is_empty(),
+        stays_down: &|id| stays_down(model, id),
+        caller: &command.by,
+        origin: command.origin.host,
+    };
+    decide(&rules, rights, requested, now)
 }
 
-fn addresses_among(mail: &Mail, accounts: &Accounts, wants: fn(MailChoice) -> bool) -> Vec<String> {
-    let mut addresses: BTreeSet<&String> = mail.notifications.recipients.iter().collect();
-    addresses.retain(|listed| {
-        accounts
-            .user_by_email(listed)
-            .is_none_or(|user| wants(mail.choice_of(user)))
-    });
-    let may_know =
-        |user: &&User| user.is_active() && accounts.rights_of(user, None).has(Privilege::SipRead);
-    let chosen = mail.choices.iter().filter(|(_, choice)| wants(**choice));
-    let subscribers = chosen
-        .filter_map(|(id, _)| accounts.user(*id))
-        .filter(may_know);
-    addresses.extend(
-        subscribers
-            .take(MAX_SUBSCRIBERS)
-            .map(|user| &user.profile.email),
-    );
-    addresses.into_iter().cloned().collect()
+/// Whether a server is down, and no failover will bring it back.
+fn stays_down(model: &Model, id: ServerId) -> bool {
+    let failover = model.compute.failover();
+    let Some(server) = failover.inventory().server(id) else {
+        return false;
+    };
+    let now = model.last_accepted_at();
+    server.is_on
+        && failover.servers().outages().open_of(id).is_some()
+        && failover.takeover_of(server).is_none()
+        && !matches!(failover.failover_decision(server, now), Some(Ok(_)))
 }
+
 
 impl Mail {
     /// The addressees for problems that no block can solve: the configured recipients, even if
@@ -136,10 +149,12 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
         AttackEvent::Observed(attack)
             if model
                 .compute
+                .networks()
                 .is_outgoing_attack(attack.source, attack.victim) =>
         {
             model
                 .compute
+                .networks()
                 .is_break_in(attack)
                 .then_some((Abuse::Guessing, attack.source))
         }
@@ -168,8 +183,8 @@ fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Opti
     // In a cluster with defaults, the addresses that get alerts are notified too.
     let others = model
         .compute
-        .defaults()
-        .map(|_| model.mail.alert_addresses(&model.accounts, &model.compute));
+        .copies().defaults()
+        .map(|_| model.recipients().alert_addresses());
     let mut addresses = BTreeSet::from_iter(others.into_iter().flatten());
     if let Some(Addressees::Mail(listed)) = model.mail.administrators(&model.accounts) {
         addresses.extend(listed);
@@ -215,7 +230,7 @@ fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<Messag
         })
         .collect();
     let addresses =
-        (!topics.is_empty()).then(|| addresses_for(model, |choice| choice.each_attack))?;
+        (!topics.is_empty()).then(|| model.recipients().addresses_for(|choice| choice.each_attack))?;
     (!addresses.is_empty()).then_some(MessagesQueued {
         topics,
         to: Addressees::Mail(addresses),
@@ -292,4 +307,54 @@ fn account_mail(
         _ => return None,
     };
     Some((Topic::Security { ordinal: 0 }, addresses))
+}
+
+/// The mail to the customer whose system an attack has hit.
+pub(crate) fn attack_mail(
+    model: &Model,
+    events: &[Event],
+    at: Timestamp,
+) -> Option<MessagesQueued> {
+    let Some(Event::Attack(AttackEvent::Observed(attack))) = events.first() else {
+        return None;
+    };
+    let mail = &model.mail;
+    if !mail.has_subscriptions() {
+        return None;
+    }
+    let customer = model.owners().of(attack.victim)?;
+    let mailed = mail.attacks_mailed_to(customer)?;
+    let is_reblocked = events
+        .iter()
+        .any(|event| event.kind() == log_format::event::Kind::UnblockEnded);
+    // The source of an attack without a block is erasable, and must not be in the queued event.
+    let is_blocked = is_reblocked || events.iter().any(|event| blocked_attacker(event).is_some());
+    let group = if is_blocked {
+        attack.source
+    } else {
+        attack.victim
+    };
+    let within = |window: Duration| {
+        mailed
+            .iter()
+            .filter(move |(mailed_at, _)| at.since(*mailed_at) < window)
+    };
+    let is_worth_a_mail = is_reblocked
+        || (!model.verdict(attack.source, at).drops()
+            && within(REPEAT_AFTER).all(|(_, mailed)| *mailed != group));
+    if !is_worth_a_mail
+        || RATE_LIMITS
+            .iter()
+            .any(|(max_mails, window)| *max_mails <= within(*window).count())
+    {
+        return None;
+    }
+    let to = mail.subscribers(&model.accounts, customer, |choice| choice.each_attack, at)?;
+    Some(MessagesQueued {
+        topics: vec![Topic::CustomerAttack {
+            customer: customer.to_owned(),
+            group,
+        }],
+        to,
+    })
 }

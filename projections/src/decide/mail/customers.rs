@@ -5,30 +5,27 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{
-    Addressees, AttackEvent, Event, MailChoice, MessagesQueued, Privilege, Topic,
-};
+use log_format::event::{Addressees, MailChoice, Privilege, Topic};
 use log_format::ids::UserId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::decide::{Accounts, User, rate_limited_customers};
 use super::calendar::{Calendar, Day};
-use super::causes::blocked_attacker;
 use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
-use crate::decide::{Accounts, Model, User, rate_limited_customers};
 
 /// The maximum number of users of one customer who get these mails.
 pub(super) const MAX_SUBSCRIBERS: usize = 20;
 /// The rate limits for one customer's mails about attacks: a number of mails and its time window.
-const RATE_LIMITS: [(usize, Duration); 2] = [(5, Duration::from_secs(600)), (MAX_A_DAY, DAY)];
+pub(crate) const RATE_LIMITS: [(usize, Duration); 2] = [(5, Duration::from_secs(600)), (MAX_A_DAY, DAY)];
 const MAX_A_DAY: usize = 20;
 /// The daily limit for an address whose user has not signed in with it, since it may belong to an
 /// outsider.
 const MAX_TO_UNUSED_ADDRESS: usize = 5;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The minimum time between two mails about the same address.
-const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
+pub(crate) const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
 /// No attack mail, summary or mail about stale devices is queued for a customer while this many
 /// mails wait. The rest of the queue is reserved for mails about accounts and for the provider.
 const MAX_WAITING_FOR_CUSTOMER_MAILS: usize = MAX_WAITING / 4;
@@ -81,6 +78,15 @@ impl Subscriptions {
 }
 
 impl Mail {
+    pub(crate) fn has_subscriptions(&self) -> bool {
+        !self.subscriptions.0.is_empty()
+    }
+
+    /// The times and sources of the attacks about which a customer got mails lately.
+    pub(crate) fn attacks_mailed_to(&self, customer: &str) -> Option<&VecDeque<(Timestamp, IpAddr)>> {
+        Some(&self.subscriptions.0.get(customer)?.attacks)
+    }
+
     /// Updates the subscriptions from a user's choice and customers. A newly subscribed customer
     /// gets no past summaries.
     pub(super) fn update_subscriptions(
@@ -192,49 +198,3 @@ impl Mail {
     }
 }
 
-/// The mail to the customer whose system an attack has hit.
-pub(super) fn attack_mail(
-    model: &Model,
-    events: &[Event],
-    at: Timestamp,
-) -> Option<MessagesQueued> {
-    let Some(Event::Attack(AttackEvent::Observed(attack))) = events.first() else {
-        return None;
-    };
-    let mail = Some(&model.mail).filter(|mail| !mail.subscriptions.0.is_empty())?;
-    let customer = model.owners().of(attack.victim)?;
-    let mailed = &mail.subscriptions.0.get(customer)?.attacks;
-    let is_reblocked = events
-        .iter()
-        .any(|event| event.kind() == log_format::event::Kind::UnblockEnded);
-    // The source of an attack without a block is erasable, and must not be in the queued event.
-    let is_blocked = is_reblocked || events.iter().any(|event| blocked_attacker(event).is_some());
-    let group = if is_blocked {
-        attack.source
-    } else {
-        attack.victim
-    };
-    let within = |window: Duration| {
-        mailed
-            .iter()
-            .filter(move |(mailed_at, _)| at.since(*mailed_at) < window)
-    };
-    let is_worth_a_mail = is_reblocked
-        || (!model.verdict(attack.source, at).drops()
-            && within(REPEAT_AFTER).all(|(_, mailed)| *mailed != group));
-    if !is_worth_a_mail
-        || RATE_LIMITS
-            .iter()
-            .any(|(max_mails, window)| *max_mails <= within(*window).count())
-    {
-        return None;
-    }
-    let to = mail.subscribers(&model.accounts, customer, |choice| choice.each_attack, at)?;
-    Some(MessagesQueued {
-        topics: vec![Topic::CustomerAttack {
-            customer: customer.to_owned(),
-            group,
-        }],
-        to,
-    })
-}

@@ -8,7 +8,7 @@
 mod addressees;
 mod alerts;
 mod calendar;
-mod causes;
+pub(super) mod causes;
 mod customers;
 mod outbox;
 mod rate_limits;
@@ -19,7 +19,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use addressees::may_get_alerts;
+pub use addressees::{Recipients, may_get_alerts};
 pub use alerts::{ALERT_MAILS_PER_CUSTOMER, Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub use calendar::{Calendar, Day};
 pub(in crate::decide) use causes::queue_messages;
@@ -28,6 +28,5 @@ pub use outbox::{
 };
 pub use rate_limits::is_account_mail;
 pub(in crate::decide) use rate_limits::rate_limit_account_mail;
-pub(in crate::decide) use rules::decide;
 pub use settings::check_address;
 pub use state::Mail;

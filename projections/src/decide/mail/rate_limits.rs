@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
 use crate::decide::{
-    Accounts, Model, Refused, Rights, SYSTEM, User, quoted, rate_limited_customers,
+    Accounts, Refused, Rights, SYSTEM, User, quoted, rate_limited_customers,
 };
 
 /// The maximum number of mails a day to an address with which no user has signed in.
@@ -157,7 +157,8 @@ pub(super) fn account_of<'a>(queued: &MessagesQueued, accounts: &'a Accounts) ->
 /// change itself stays: a suspension must work while the mail server is down. Only a request for
 /// log-in details, which has no other effect, is refused. The provider's requests are exempt.
 pub(in crate::decide) fn rate_limit_account_mail(
-    model: &Model,
+    mail: &Mail,
+    accounts: &Accounts,
     caller: Option<&Rights>,
     events: &mut Vec<Event>,
     now: Timestamp,
@@ -172,16 +173,15 @@ pub(in crate::decide) fn rate_limit_account_mail(
     if is_provider {
         return Ok(());
     }
-    let Some(user) = account_of(queued, &model.accounts) else {
+    let Some(user) = account_of(queued, accounts) else {
         return Ok(());
     };
     let Addressees::Mail(addresses) = &mut queued.to else {
         return Ok(());
     };
     let check = |address: &String| {
-        model
-            .mail
-            .check_rate_limit(&model.accounts, user, address, now)
+        mail
+            .check_rate_limit(accounts, user, address, now)
     };
     if matches!(queued.topics.first(), Some(Topic::Login { .. })) {
         return addresses.iter().try_for_each(check);

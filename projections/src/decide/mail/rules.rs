@@ -4,40 +4,49 @@ use log_format::event::{
     Addressees, AlertMailsChosen, Attempt, Event, LoginMailOrdered, MailChoice, MailChosen,
     MailEvent, MailServerSet, MessagesQueued, MessagesRetried, NotificationsSet, Privilege, Topic,
 };
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
-use super::addressees::may_get_alerts;
+use super::addressees::{Recipients, may_get_alerts};
+use super::state::Mail;
+use crate::decide::cluster::hosts::Hosts;
 use super::alerts;
 use super::calendar::Day;
-use super::causes::addresses_for;
 use super::outbox::Channel;
 use super::settings::{checked_notifications, checked_server};
 use crate::decide::access::reach::forbid_unless;
-use crate::decide::{Command, Model, Refused, Rejection, Rights, Times, User};
+use crate::decide::{Accounts, Caller, Refused, Rejection, Rights, Times, User};
 
 /// The maximum number of users who get notifications besides the recipients, so that all addresses
 /// fit into one event.
 pub(super) const MAX_SUBSCRIBERS: usize = 200;
 
+/// What the rules for mail read.
+pub(crate) struct Rules<'a> {
+    pub(crate) mail: &'a Mail,
+    pub(crate) accounts: &'a Accounts,
+    pub(crate) hosts: &'a Hosts,
+    pub(crate) recipients: Recipients<'a>,
+    pub(crate) has_webhook: bool,
+    /// Whether a server is down, and the cluster will not bring it back by itself.
+    pub(crate) stays_down: &'a dyn Fn(ServerId) -> bool,
+    pub(crate) caller: &'a Caller,
+    /// The host at which the command entered the cluster.
+    pub(crate) origin: HostId,
+}
+
 /// Turns a requested mail event into the events to log, or refuses it.
 pub(in crate::decide) fn decide(
-    model: &Model,
-    command: &Command,
+    rules: &Rules<'_>,
+    rights: Rights,
     requested: MailEvent,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
-    let credential = command.by.credential.as_ref();
-    let rights = credential.map(|credential| {
-        model
-            .accounts
-            .rights(&model.sessions, credential, now.clock)
-    });
-    let rights = rights.transpose()?.unwrap_or_else(Rights::all);
-    let mail = &model.mail;
-    let require_host_caller = || forbid_unless(credential.is_none(), "only a host reports that");
+    let mail = rules.mail;
+    let require_host_caller = || forbid_unless(rules.caller.credential.is_none(), "only a host reports that");
     let message_of_attempt = |attempt: Attempt| {
         require_host_caller().and(forbid_unless(
-            attempt.host == command.origin.host,
+            attempt.host == rules.origin,
             "a host reports only its own attempts",
         ))?;
         Ok::<_, Refused>(mail.outbox.waiting(attempt.message))
@@ -47,7 +56,7 @@ pub(in crate::decide) fn decide(
             rights.require(Privilege::MailEdit)?;
             let before = mail.server.clone();
             let after = after
-                .map(|server| checked_server(server, before.as_ref(), &command.by))
+                .map(|server| checked_server(server, before.as_ref(), rules.caller))
                 .transpose()?;
             (after != before).then(|| MailServerSet { after, before }.into())
         }
@@ -62,8 +71,8 @@ pub(in crate::decide) fn decide(
             }
             (after != before).then(|| NotificationsSet { after, before }.into())
         }
-        MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
-        MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
+        MailEvent::Chosen(chosen) => choose_notifications(rules, &rights, &chosen)?,
+        MailEvent::AlertMailsChosen(chosen) => choose_alerts(rules, &rights, &chosen)?,
         MailEvent::Tested(tested) => require_host_caller()
             .map(|()| mail.is_test_unrecorded(&tested).then(|| tested.into()))?,
         MailEvent::TestRefused(refused) => {
@@ -72,21 +81,21 @@ pub(in crate::decide) fn decide(
         MailEvent::WebhookTested(tested) => {
             require_host_caller().map(|()| mail.webhook_test_event(tested))?
         }
-        MailEvent::LoginOrdered(ordered) => Some(request_login_mail(model, &rights, ordered)?),
+        MailEvent::LoginOrdered(ordered) => Some(request_login_mail(rules, &rights, ordered)?),
         MailEvent::Queued(queued) => {
             require_host_caller()?;
             queued
                 .topics
                 .into_iter()
                 .next()
-                .and_then(|topic| queue_if_due(model, topic, now.clock))
+                .and_then(|topic| queue_if_due(rules, topic, now.clock))
         }
         // A host repeats claims and results until they are confirmed, so a late one is ignored, not
         // refused.
         MailEvent::Claimed(claimed) => message_of_attempt(claimed.attempt)?
             .filter(|message| message.attempts.checked_add(1) == Some(claimed.attempt.number))
             .filter(|message| {
-                message.is_claimable(|host| model.host_is_active(host) == Some(true), now.log)
+                message.is_claimable(|host| rules.hosts.is_active(host) == Some(true), now.log)
             })
             .map(|_| claimed.into()),
         MailEvent::Sent(sent) => message_of_attempt(sent.attempt)?.map(|_| sent.into()),
@@ -99,8 +108,8 @@ pub(in crate::decide) fn decide(
         MailEvent::AlertsRaised(raised) => {
             require_host_caller()?;
             return Ok(alerts::raise(
-                model,
-                command.origin.host,
+                rules,
+                rules.origin,
                 raised.alerts,
                 now.log,
             ));
@@ -108,8 +117,8 @@ pub(in crate::decide) fn decide(
         MailEvent::AlertsEnded(ended) => {
             require_host_caller()?;
             return Ok(alerts::end(
-                model,
-                command.origin.host,
+                rules,
+                rules.origin,
                 &ended.alerts,
                 now.log,
             ));
@@ -117,15 +126,15 @@ pub(in crate::decide) fn decide(
         MailEvent::AlertDismissed(dismissed) => {
             rights.require(Privilege::HostOperate)?;
             return Ok(alerts::dismiss(
-                model,
-                command.origin.host,
+                rules,
+                rules.origin,
                 dismissed,
                 now.log,
             )?);
         }
         MailEvent::AlertSilenced(silenced) => {
             rights.require(Privilege::HostOperate)?;
-            alerts::silence(model, silenced, now.log)?
+            alerts::silence(rules, silenced, now.log)?
         }
         MailEvent::Retried(_) => {
             rights.require(Privilege::SettingsEdit)?;
@@ -146,11 +155,11 @@ pub(in crate::decide) fn decide(
 }
 
 fn visible_user<'a>(
-    model: &'a Model,
+    rules: &'a Rules<'_>,
     rights: &Rights,
     id: log_format::ids::UserId,
 ) -> Result<&'a User, Refused> {
-    let user = model
+    let user = rules
         .accounts
         .user(id)
         .filter(|user| rights.may_see_user(user));
@@ -158,25 +167,25 @@ fn visible_user<'a>(
 }
 
 fn choose_notifications(
-    model: &Model,
+    rules: &Rules<'_>,
     rights: &Rights,
     MailChosen { user, choice }: &MailChosen,
 ) -> Result<Option<Event>, Refused> {
-    let user = visible_user(model, rights, user.id)?;
+    let user = visible_user(rules, rights, user.id)?;
     if !rights.is_user_with_all_customers(user) {
-        rights.require_authority_over(&model.accounts, user, Privilege::UserEdit)?;
+        rights.require_authority_over(rules.accounts, user, Privilege::UserEdit)?;
     }
     let wants_any = |choice: &MailChoice| *choice != MailChoice::default();
     if wants_any(choice) {
-        let may_know = model
+        let may_know = rules
             .accounts
             .rights_of(user, None)
             .require_for_own_customers(Privilege::SipRead)
             .is_ok();
         forbid_unless(may_know, "mails about attacks need the privilege sip.read")?;
-        check_subscriber_limit(model, user)?;
+        check_subscriber_limit(rules, user)?;
     }
-    let is_new = model.mail.choices.get(&user.id) != Some(choice);
+    let is_new = rules.mail.choices.get(&user.id) != Some(choice);
     Ok(is_new.then(|| {
         MailChosen {
             user: user.person(),
@@ -187,18 +196,18 @@ fn choose_notifications(
 }
 
 fn choose_alerts(
-    model: &Model,
+    rules: &Rules<'_>,
     rights: &Rights,
     chosen: &AlertMailsChosen,
 ) -> Result<Option<Event>, Refused> {
-    let user = visible_user(model, rights, chosen.user.id)?;
+    let user = visible_user(rules, rights, chosen.user.id)?;
     let is_wanted = chosen.is_wanted;
     if !rights.is_user_with_all_customers(user) {
-        rights.require_authority_over(&model.accounts, user, Privilege::UserEdit)?;
+        rights.require_authority_over(rules.accounts, user, Privilege::UserEdit)?;
     }
     let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read for all customers";
-    forbid_unless(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
-    let is_new = model.mail.alert_choices.get(&user.id) != Some(&is_wanted);
+    forbid_unless(!is_wanted || may_get_alerts(rules.accounts, user), advice)?;
+    let is_new = rules.mail.alert_choices.get(&user.id) != Some(&is_wanted);
     Ok(is_new.then(|| {
         AlertMailsChosen {
             user: user.person(),
@@ -210,11 +219,11 @@ fn choose_alerts(
 
 /// Refuses another subscriber if the provider, or one of the user's customers, has reached its
 /// limit.
-fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
+fn check_subscriber_limit(rules: &Rules<'_>, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
     let customers = crate::decide::rate_limited_customers(&user.profile.customers);
     if let Some(full_customer) = customers.iter().find(|name| {
-        model
+        rules
             .mail
             .subscriptions
             .count_other_subscribers(name, user.id)
@@ -225,12 +234,12 @@ fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
         );
         return Err(Refused::conflict("list_full", detail));
     }
-    let chosen = model
+    let chosen = rules
         .mail
         .choices
         .iter()
         .filter(|(id, choice)| **id != user.id && **choice != MailChoice::default());
-    let others = chosen.filter_map(|(id, _)| model.accounts.user(*id));
+    let others = chosen.filter_map(|(id, _)| rules.accounts.user(*id));
     let of_provider = others
         .filter(|other| crate::decide::rate_limited_customers(&other.profile.customers).is_empty());
     if customers.is_empty() && of_provider.count() >= MAX_SUBSCRIBERS {
@@ -243,13 +252,13 @@ fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
 }
 
 fn request_login_mail(
-    model: &Model,
+    rules: &Rules<'_>,
     rights: &Rights,
     ordered: LoginMailOrdered,
 ) -> Result<Event, Refused> {
-    let user = visible_user(model, rights, ordered.user.id)?;
-    rights.require_authority_over(&model.accounts, user, Privilege::UserEdit)?;
-    if model.mail.server.is_none() {
+    let user = visible_user(rules, rights, ordered.user.id)?;
+    rights.require_authority_over(rules.accounts, user, Privilege::UserEdit)?;
+    if rules.mail.server.is_none() {
         return Err(Refused::NoMailServer);
     }
     if !user.is_active() {
@@ -264,14 +273,14 @@ fn request_login_mail(
 
 /// Queues a message that no event causes, such as a summary. The leader checks that it is due, and
 /// chooses its addressees.
-fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
-    let mail = &model.mail;
+fn queue_if_due(rules: &Rules<'_>, topic: Topic, now: Timestamp) -> Option<Event> {
+    let mail = rules.mail;
     let to = match &topic {
         Topic::Summary { day } => (mail.summary_due(now) == Some(Day(*day)))
-            .then(|| Addressees::Mail(addresses_for(model, |choice| choice.daily_summary))),
+            .then(|| Addressees::Mail(rules.recipients.addresses_for(|choice| choice.daily_summary))),
         Topic::TokenEnds { token, .. } => {
-            let token = model.accounts.token(*token)?;
-            let owner = model.accounts.user(token.user)?.profile.email.clone();
+            let token = rules.accounts.token(*token)?;
+            let owner = rules.accounts.user(token.user)?.profile.email.clone();
             (mail.warning_due(token, now).as_ref() == Some(&topic))
                 .then(|| Addressees::Mail(vec![owner]))
         }
@@ -279,12 +288,12 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
             .is_notifying()
             .then(|| Addressees::Mail(mail.notifications.recipients.clone())),
         Topic::FirewallFailing { host, enforced, .. } => {
-            let is_wanted = !model.settings.webhook.is_empty() && model.knows_host(*host);
+            let is_wanted = rules.has_webhook && rules.hosts.state(*host).is_some();
             (is_wanted && mail.is_new_failure(*host, *enforced)).then_some(Addressees::Webhook)
         }
-        Topic::CustomerSummary { .. } => mail.addressees_of_summary(&model.accounts, &topic, now),
+        Topic::CustomerSummary { .. } => mail.addressees_of_summary(rules.accounts, &topic, now),
         Topic::StaleDevices { .. } => {
-            mail.addressees_of_stale_devices(&model.accounts, &topic, now)
+            mail.addressees_of_stale_devices(rules.accounts, &topic, now)
         }
         Topic::Attack { .. }
         | Topic::CustomerAttack { .. }

@@ -19,7 +19,7 @@ use super::pairs::{AttackedPairs, Closed, Pair};
 use super::seen::Seen;
 use super::settings::MAX_BLOCK_THRESHOLD;
 use crate::block_table::{Block, BlockTable};
-use crate::networks::{Listed, NetworkList};
+use crate::network_list::{Listed, NetworkList};
 
 /// The maximum number of entries of the denylist. Most are single addresses with repeated, proven
 /// attacks. The kernel holds all of them.
@@ -165,7 +165,7 @@ impl Histories {
     }
 }
 
-/// Blocks, lists and histories. [`crate::decide::Model::verdict`] checks them in order.
+/// Blocks, lists and histories. [`super::Protection::verdict`] checks them in order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Addresses {
     pub(crate) blocks: BlockTable<BlockDetail>,

@@ -19,6 +19,7 @@ use log_format::time::Timestamp;
 
 use super::addresses::{Addresses, MAX_DENIED, victim_of};
 use super::auth_failures::{AUTH_FAILURE_WINDOW, Tally};
+use super::command::{BlockItem, MAX_BATCH, block_id};
 use super::escalation;
 use super::lists;
 use super::presets::Preset;
@@ -26,10 +27,9 @@ use super::seen::Seen;
 use super::settings::{MAX_BLOCK_SECONDS, check_range};
 use crate::address::canonical;
 use crate::block_table::blockable_network;
-use crate::decide::command::{BlockItem, MAX_BATCH, block_id};
-use crate::decide::{Model, Rejection, Verdict};
+use crate::decide::{Protection, Rejection, Verdict};
 
-/// The maximum number of releases of one [`crate::decide::CommandBody::ExpireBlocks`], so that the
+/// The maximum number of releases of one command that expires blocks, so that the
 /// entry stays small; the rest follows in the next one.
 pub const MAX_RELEASES: usize = 512;
 
@@ -69,16 +69,16 @@ pub(in crate::decide) struct Observer {
 
 /// Records an observation of a sensor, and blocks the sources for which that is due.
 pub(in crate::decide) fn observe(
-    model: &Model,
+    protection: &Protection<'_>,
     event: AttackEvent,
     block: BlockId,
     observer: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     match event {
-        AttackEvent::Observed(observed) => record_attack(model, observed, block, observer, at),
+        AttackEvent::Observed(observed) => record_attack(protection, observed, block, observer, at),
         AttackEvent::AuthFailuresCounted(counted) => {
-            count_auth_failures(model, counted, block, observer, at)
+            count_auth_failures(protection, counted, block, observer, at)
         }
         AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen_event(seen)],
         AttackEvent::PhonesSpared(spared) => vec![super::known_sources::spared(&spared)],
@@ -99,7 +99,7 @@ pub(in crate::decide) fn observe(
 
 /// Records an attack, and blocks its source if that is due.
 fn record_attack(
-    model: &Model,
+    protection: &Protection<'_>,
     observed: AttackObserved,
     block: BlockId,
     observer: Observer,
@@ -130,23 +130,24 @@ fn record_attack(
         }
     });
     // A sensor that does not know a rule's new mode yet still reports it.
-    let is_enforced = model.settings.mode_of(observed.rule) == RuleMode::Enforce;
+    let is_enforced = protection.settings.mode_of(observed.rule) == RuleMode::Enforce;
     let source = observed.source;
     let victim = observed.victim;
     let offence = if is_enforced
         && offence.is_some()
-        && !super::unblocks::is_allowed_at(model, source, victim, at)
+        && !super::unblocks::is_allowed_at(protection, source, victim, at)
     {
         offence
     } else {
         None
     };
-    let unblock_ended = offence
-        .as_ref()
-        .and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), observer.at));
-    let narrowed = offence.and_then(|offence| offices::narrow_offence(model, offence, source, at));
+    let unblock_ended = offence.as_ref().and_then(|_| {
+        super::unblocks::end_for_attack(protection, source, Some(victim), observer.at)
+    });
+    let narrowed =
+        offence.and_then(|offence| offices::narrow_offence(protection, offence, source, at));
     let (offence, spared_phones) = narrowed.unzip();
-    let sanction = offence.and_then(|offence| sanction_event(model, offence, source, at));
+    let sanction = offence.and_then(|offence| sanction_event(protection, offence, source, at));
     let spared_phones = if sanction.is_some() {
         spared_phones.flatten().map(Event::from)
     } else {
@@ -177,7 +178,7 @@ fn block_target(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) 
 /// Records failed authentications, and blocks each source whose failed authentications on all hosts
 /// now trigger the rule.
 fn count_auth_failures(
-    model: &Model,
+    protection: &Protection<'_>,
     counted: AuthFailuresCounted,
     block: BlockId,
     observer: Observer,
@@ -192,21 +193,29 @@ fn count_auth_failures(
             ..delta
         })
         .collect();
-    let limit = model.settings.bad_registrations_per_minute;
-    let is_enforced = model.settings.mode_of(Rule::BadRegistrations) == RuleMode::Enforce;
-    let sums = countable_failures(&model.addresses, &deltas, observer.host, observer.at, at);
+    let limit = protection.settings.bad_registrations_per_minute;
+    let is_enforced = protection.settings.mode_of(Rule::BadRegistrations) == RuleMode::Enforce;
+    let sums = countable_failures(
+        protection.addresses,
+        &deltas,
+        observer.host,
+        observer.at,
+        at,
+    );
     let triggered: Vec<Event> = sums
         .into_iter()
         // The sum names no system, so its block would cut off the phones that work from the source.
-        .filter(|(source, _)| is_enforced && model.known_sources.of(*source, at).next().is_none())
+        .filter(|(source, _)| {
+            is_enforced && protection.known_sources.of(*source, at).next().is_none()
+        })
         .filter_map(|(source, added)| {
-            let tally = model.auth_failures.tally(source, at).and(added);
+            let tally = protection.auth_failures.tally(source, at).and(added);
             let evidence = tally.triggering_evidence(limit)?;
             let due = due_block(Sanction::Block, evidence)?;
             let reason = auth_failures_reason(source, evidence, tally.total());
             let scope = Scope::Address;
             let sanction = sanction_event(
-                model,
+                protection,
                 Offence {
                     source,
                     scope,
@@ -219,7 +228,7 @@ fn count_auth_failures(
                 at,
             );
             let unblock_ended = super::unblocks::end_for_attack(
-                model,
+                protection,
                 source,
                 None,
                 observer.at.before(AUTH_FAILURE_DELAY),
@@ -281,7 +290,7 @@ pub(in crate::decide) fn countable_failures(
 /// Blocks several addresses on an administrator's request: all or none. The items are independent,
 /// except for the room in the table.
 pub(in crate::decide) fn block_all(
-    model: &Model,
+    protection: &Protection<'_>,
     items: Vec<BlockItem>,
     command: CommandId,
     by: &Actor,
@@ -303,7 +312,7 @@ pub(in crate::decide) fn block_all(
         let is_new = seen.insert(canonical(item.source));
         let id = block_id(command, index);
         let decided = if is_new {
-            block(model, item, id, usize::from(index), by.clone(), at)
+            block(protection, item, id, usize::from(index), by.clone(), at)
         } else {
             Err(Rejection::Repeated { field: "source" })
         };
@@ -321,7 +330,7 @@ pub(in crate::decide) fn block_all(
 
 /// Blocks an address on an administrator's request, after `earlier` others in the same entry.
 pub(in crate::decide) fn block(
-    model: &Model,
+    protection: &Protection<'_>,
     BlockItem {
         source,
         seconds,
@@ -333,11 +342,11 @@ pub(in crate::decide) fn block(
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     let source_address = canonical(source);
-    let seconds = seconds.unwrap_or(model.settings.seconds_of_block(1));
+    let seconds = seconds.unwrap_or(protection.settings.seconds_of_block(1));
     check_range("seconds", seconds, 1, MAX_BLOCK_SECONDS)?;
     let until = at.after(Duration::from_secs(seconds));
     let network = IpNet::from(source_address);
-    match model.verdict(source_address, at) {
+    match protection.verdict(source_address, at) {
         Verdict::NeverBlocked(why) => {
             return Err(Rejection::NeverBlocked {
                 source_address,
@@ -377,14 +386,14 @@ pub(in crate::decide) fn block(
         | Verdict::SoftBlocked { .. }
         | Verdict::Free => {}
     }
-    if !model
+    if !protection
         .addresses
         .blocks
         .has_room_after(earlier, source_address)
     {
         return Err(Rejection::ListFull {
             list: "blocks",
-            limit: model.addresses.blocks.limit(),
+            limit: protection.addresses.blocks.limit(),
         });
     }
     let blocked = AddressBlocked {
@@ -400,8 +409,8 @@ pub(in crate::decide) fn block(
 }
 
 /// Records which addresses have no live block left, and which list entries have ended.
-pub(in crate::decide) fn expiry_events(model: &Model, at: Timestamp) -> Vec<Event> {
-    let ended = model.addresses.blocks.expired_addresses(at);
+pub(in crate::decide) fn expiry_events(protection: &Protection<'_>, at: Timestamp) -> Vec<Event> {
+    let ended = protection.addresses.blocks.expired_addresses(at);
     let released = ended.map(|source| {
         DenylistEvent::AddressReleased(AddressReleased {
             source,
@@ -409,7 +418,7 @@ pub(in crate::decide) fn expiry_events(model: &Model, at: Timestamp) -> Vec<Even
         })
     });
     released
-        .chain(lists::expired_entries(model, at))
+        .chain(lists::expired_entries(protection, at))
         .take(MAX_RELEASES)
         .map(Event::Denylist)
         .collect()
@@ -431,23 +440,23 @@ const fn due_block(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
 /// The event for an attack; `None` if the address is never blocked, is blocked as severely already,
 /// or was released by an administrator since.
 fn sanction_event(
-    model: &Model,
+    protection: &Protection<'_>,
     offence: Offence,
     address: IpAddr,
     at: Timestamp,
 ) -> Option<DenylistEvent> {
     let is_forgiven = |source| {
-        model
+        protection
             .addresses
             .was_released_since(source, offence.seen.at, at)
     };
     if is_forgiven(address) || is_forgiven(offence.source) {
         return None;
     }
-    let offence = corroborate(model, offence, at);
-    if model.compute.server_sending_from(address).is_some() {
+    let offence = corroborate(protection, offence, at);
+    if protection.networks().server_sending_from(address).is_some() {
         return servers::sanction(
-            model,
+            protection,
             Offence {
                 source: address,
                 ..offence
@@ -455,7 +464,11 @@ fn sanction_event(
             at,
         );
     }
-    match (model.verdict(address, at), offence.scope, offence.due_block) {
+    match (
+        protection.verdict(address, at),
+        offence.scope,
+        offence.due_block,
+    ) {
         (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }, _, _) => None,
         (
             Verdict::Blocked { .. },
@@ -463,30 +476,30 @@ fn sanction_event(
             _,
         ) => None,
         (_, Scope::PortAtSystem(_) | Scope::AroundPhones, _) => {
-            offices::block_at_system(model, offence, at)
+            offices::block_at_system(protection, offence, at)
         }
         (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::AddressPort(port), _) => {
-            block_port(model, offence, port, at)
+            block_port(protection, offence, port, at)
         }
-        (_, Scope::Prefix(_), _) => block_network(model, offence, at),
+        (_, Scope::Prefix(_), _) => block_network(protection, offence, at),
         (
             Verdict::Blocked { .. } | Verdict::SoftBlocked { .. },
             Scope::Address,
             DueBlock::SoftBlock,
         ) => None,
         (Verdict::Blocked { .. }, Scope::Address, DueBlock::Block) => {
-            extend_block(model, offence, at)
+            extend_block(protection, offence, at)
         }
-        (Verdict::Free, Scope::Address, DueBlock::SoftBlock) => soft_block(model, offence, at),
+        (Verdict::Free, Scope::Address, DueBlock::SoftBlock) => soft_block(protection, offence, at),
         (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::Address, DueBlock::Block) => {
-            escalate(model, offence, at)
+            escalate(protection, offence, at)
         }
     }
 }
 
 /// Upgrades proven evidence if earlier blocks confirm it: another victim, another host, or enough
 /// blocks.
-fn corroborate(model: &Model, mut offence: Offence, at: Timestamp) -> Offence {
+fn corroborate(protection: &Protection<'_>, mut offence: Offence, at: Timestamp) -> Offence {
     let source = offence.source;
     let victims = victim_of(&offence.reason);
     let hosts = Seen::One(offence.seen.host);
@@ -494,15 +507,21 @@ fn corroborate(model: &Model, mut offence: Offence, at: Timestamp) -> Offence {
         evidence: evidence @ Evidence::Proven,
         ..
     } = &mut offence.reason
-        && (model.addresses.is_corroborated(source, victims, hosts, at)
-            || model.addresses.blocks_counted(source, at) >= CORROBORATING_BLOCKS)
+        && (protection
+            .addresses
+            .is_corroborated(source, victims, hosts, at)
+            || protection.addresses.blocks_counted(source, at) >= CORROBORATING_BLOCKS)
     {
         *evidence = Evidence::Corroborated;
     }
     offence
 }
 
-fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+fn soft_block(
+    protection: &Protection<'_>,
+    offence: Offence,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
     let is_agent = matches!(
         offence.reason,
         BlockReason::Attack {
@@ -512,30 +531,35 @@ fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
     );
     // The classic preset blocks a listed User-Agent for its usual hour, although the packet may be
     // forged; but only on SIP ports, and it does not count towards the denylist.
-    let until = if is_agent && Preset::of(&model.settings) == Some(Preset::SipprotCompat) {
-        at.after(Duration::from_secs(model.settings.seconds_of_block(1)))
+    let until = if is_agent && Preset::of(protection.settings) == Some(Preset::SipprotCompat) {
+        at.after(Duration::from_secs(protection.settings.seconds_of_block(1)))
     } else {
         escalation::soft_block_until(offence.block, offence.source, at)
     };
-    dynamic_block(model, offence, Sanction::SoftBlock, until, 0)
+    dynamic_block(protection, offence, Sanction::SoftBlock, until, 0)
 }
 
 /// Blocks one port of an address for minutes. It does not count towards the denylist.
-fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Option<DenylistEvent> {
-    let (sanction, until) = port_block_detail(model, &offence, port, at);
-    let mut port_block = model.addresses.blocks.port_blocks(offence.source, at);
+fn block_port(
+    protection: &Protection<'_>,
+    offence: Offence,
+    port: u16,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
+    let (sanction, until) = port_block_detail(protection, &offence, port, at);
+    let mut port_block = protection.addresses.blocks.port_blocks(offence.source, at);
     let is_already_blocked =
         port_block.any(|(blocked, port_block)| blocked == port && sanction <= port_block.sanction);
     if is_already_blocked {
         None
     } else {
-        dynamic_block(model, offence, sanction, until, 0)
+        dynamic_block(protection, offence, sanction, until, 0)
     }
 }
 
 /// The sanction and the end of a port's next block.
 fn port_block_detail(
-    model: &Model,
+    protection: &Protection<'_>,
     offence: &Offence,
     port: u16,
     at: Timestamp,
@@ -547,7 +571,7 @@ fn port_block_detail(
             escalation::soft_block_until(offence.block, source, at),
         ),
         DueBlock::Block => {
-            let repetition = model
+            let repetition = protection
                 .addresses
                 .port_blocks_counted(source, port, at)
                 .saturating_add(1);
@@ -561,28 +585,39 @@ fn port_block_detail(
 
 /// Blocks an IPv6 network because many of its addresses attacked. Its blocks get longer like
 /// others, but never permanent, because networks change their owner.
-fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+fn block_network(
+    protection: &Protection<'_>,
+    offence: Offence,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
     let source = offence.source;
     let scope = offence.scope;
-    let blocks = model.addresses.blocks.blocks(source).iter();
+    let blocks = protection.addresses.blocks.blocks(source).iter();
     if blocks
         .filter(|block| block.scope == scope)
         .any(|block| block.is_live(at))
     {
         return None;
     }
-    let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
+    let block_count = protection
+        .addresses
+        .blocks_counted(source, at)
+        .saturating_add(1);
     let until =
-        escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
-    dynamic_block(model, offence, Sanction::Block, until, block_count)
+        escalation::firm_block_until(protection.settings, block_count, offence.block, source, at);
+    dynamic_block(protection, offence, Sanction::Block, until, block_count)
 }
 
 /// Extends the block of a source that attacks during it. It stays the same block and counts once.
-fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
-    if model.settings.has_single_block_time() {
+fn extend_block(
+    protection: &Protection<'_>,
+    offence: Offence,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
+    if protection.settings.has_single_block_time() {
         return None;
     }
-    let current_block = model
+    let current_block = protection
         .addresses
         .blocks
         .strongest_of_address(offence.source, at)
@@ -591,7 +626,7 @@ fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyli
     let id = current_block.id;
     let block_count = current_block.detail.block_count;
     dynamic_block(
-        model,
+        protection,
         Offence {
             block: id,
             ..offence
@@ -604,11 +639,11 @@ fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyli
 
 /// Escalates to a longer block, or to the denylist if the threshold is reached and the list is not
 /// full.
-fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+fn escalate(protection: &Protection<'_>, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let source = offence.source;
-    let blocks = model.addresses.blocks_counted(source, at);
-    let threshold = model.settings.block_threshold;
-    if 0 < threshold && threshold <= blocks && model.addresses.denied.len() < MAX_DENIED {
+    let blocks = protection.addresses.blocks_counted(source, at);
+    let threshold = protection.settings.block_threshold;
+    if 0 < threshold && threshold <= blocks && protection.addresses.denied.len() < MAX_DENIED {
         return Some(DenylistEvent::AddressDenied(AddressDenied {
             network: IpNet::from(source),
             reason: DenyReason::Threshold {
@@ -618,24 +653,31 @@ fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEv
             until: None,
         }));
     }
-    next_block(model, offence, at)
+    next_block(protection, offence, at)
 }
 
 /// A block of the whole address that is longer than its last one.
-fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+fn next_block(
+    protection: &Protection<'_>,
+    offence: Offence,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
     let source = offence.source;
-    let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
+    let block_count = protection
+        .addresses
+        .blocks_counted(source, at)
+        .saturating_add(1);
     let until =
-        escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
+        escalation::firm_block_until(protection.settings, block_count, offence.block, source, at);
     // The kernel stores one end time per address, so a block must not end before the soft block
     // that it replaces.
-    let soft_block_end = model
+    let soft_block_end = protection
         .addresses
         .blocks
         .strongest_of_address(source, at)
         .map(|current_block| current_block.until);
     dynamic_block(
-        model,
+        protection,
         offence,
         Sanction::Block,
         until.max(soft_block_end.unwrap_or_default()),
@@ -645,7 +687,7 @@ fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
 
 /// The event for a dynamic block; `None` if the block table is full.
 fn dynamic_block(
-    model: &Model,
+    protection: &Protection<'_>,
     offence: Offence,
     sanction: Sanction,
     until: Timestamp,
@@ -659,7 +701,7 @@ fn dynamic_block(
         block,
         seen: _,
     } = offence;
-    let has_capacity = model.addresses.blocks.has_room_for(source, sanction);
+    let has_capacity = protection.addresses.blocks.has_room_for(source, sanction);
     has_capacity.then_some(DenylistEvent::AddressBlocked(AddressBlocked {
         block,
         source,

@@ -12,10 +12,10 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::lists::shortest_prefix_if_too_wide;
+use crate::limits::shortest_prefix_if_too_wide;
 use crate::address::{canonical, canonical_network};
 use crate::decide::Rejection;
-use crate::networks::{Listed, NetworkList};
+use crate::network_list::{Listed, NetworkList};
 
 /// The maximum number of named systems. They take a few megabytes on every host, and no cluster
 /// protects that many.
@@ -140,7 +140,7 @@ impl Endpoints {
 }
 
 /// Decides on naming a system. A name that the system already has is not recorded again.
-pub(in crate::decide) fn decide_naming(
+pub(crate) fn decide_naming(
     endpoints: &Endpoints,
     requested: EndpointNamed,
 ) -> Result<Vec<Event>, Rejection> {
@@ -174,7 +174,7 @@ pub(in crate::decide) fn decide_naming(
 }
 
 /// Decides on the removal of a name.
-pub(in crate::decide) fn decide_unnaming(
+pub(crate) fn decide_unnaming(
     endpoints: &Endpoints,
     EndpointUnnamed { network, by }: EndpointUnnamed,
 ) -> Result<Vec<Event>, Rejection> {

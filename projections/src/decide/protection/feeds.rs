@@ -3,23 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{
-    Actor, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, RuleMode,
-    Sealed, SettingsEvent, SharedFile, Text, UrlSealed,
-};
+use log_format::event::{Actor, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, RuleMode, Sealed, SettingsEvent, SharedFile, Text, UrlSealed};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::settings::check_range;
-use crate::decide::{Rejection, SITE_FEED_SCHEME};
+use crate::decide::Rejection;
 use crate::feeds::provider;
+use crate::limits::MAX_FEED_NAME;
 use crate::url::{UrlError, WebUrl};
+use super::settings::check_range;
 
 /// The maximum number of feeds: each may take some megabytes on every host, and administrators
 /// cannot watch more.
 pub const MAX_FEEDS: usize = 16;
-/// The maximum number of bytes of a feed's name, which appears in tables, URLs and commands.
-pub const MAX_FEED_NAME: usize = 32;
 /// Minimum time for which a file is valid; a shorter one would end before the next fetch.
 pub const MIN_FEED_SECONDS: u64 = 60;
 /// The maximum validity of a file: a month. Addresses have other owners by then.
@@ -358,6 +354,9 @@ fn check_subscription(
         MAX_FEED_SECONDS,
     )
 }
+
+/// The prefix of a feed's URL if a source sends its entries.
+pub const SITE_FEED_SCHEME: &str = "site:";
 
 #[cfg(test)]
 mod tests {

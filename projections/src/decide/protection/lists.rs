@@ -12,36 +12,30 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::addresses::{MAX_ALLOWED, MAX_DENIED};
+use super::command::{Expiry, ListItem, MAX_LISTED};
 use super::settings::{MAX_BLOCK_SECONDS, check_range};
 use crate::address::{NeverBlocked, canonical_network, special_meaning_within};
-use crate::decide::command::{Expiry, ListItem, MAX_LISTED};
-use crate::decide::{Model, Rejection};
-
-/// Shortest prefixes that an administrator may list: a /8 is the largest block ever given to one
-/// owner, so wider ones are typing mistakes.
-pub const SHORTEST_V4_PREFIX: u8 = 8;
-/// The shortest IPv6 prefix that may be listed. Registries get a /12, and their members a /20 or
-/// longer.
-pub const SHORTEST_V6_PREFIX: u8 = 16;
+use crate::decide::{Protection, Rejection};
+use crate::limits::shortest_prefix_if_too_wide;
 
 /// Adds networks to a list, or changes their entries: all or none. The items are independent,
 /// except for the list's capacity. A full denylist evicts its oldest automatic denials.
 pub(in crate::decide) fn add_to_list(
-    model: &Model,
+    protection: &Protection<'_>,
     list: AddressList,
     items: Vec<ListItem>,
     by: &Actor,
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     let mut free_slots = match list {
-        AddressList::Allow => MAX_ALLOWED.saturating_sub(model.addresses.allowed.len()),
-        AddressList::Deny => MAX_DENIED.saturating_sub(model.addresses.denied.len()),
+        AddressList::Allow => MAX_ALLOWED.saturating_sub(protection.addresses.allowed.len()),
+        AddressList::Deny => MAX_DENIED.saturating_sub(protection.addresses.denied.len()),
     };
     let requested_networks =
         BTreeSet::from_iter(items.iter().map(|item| canonical_network(item.network)));
     let evictable = match list {
         AddressList::Allow => None,
-        AddressList::Deny => Some(model.addresses.automatic_denials()),
+        AddressList::Deny => Some(protection.addresses.automatic_denials()),
     };
     let mut oldest = evictable
         .into_iter()
@@ -54,13 +48,13 @@ pub(in crate::decide) fn add_to_list(
         |item| {
             let network = canonical_network(item.network);
             let has_entry = match list {
-                AddressList::Allow => model.addresses.allowed.has_entry(&network),
-                AddressList::Deny => model.addresses.denied.has_entry(&network),
+                AddressList::Allow => protection.addresses.allowed.has_entry(&network),
+                AddressList::Deny => protection.addresses.denied.has_entry(&network),
             };
             let item = ListItem { network, ..item };
             let event = match list {
                 AddressList::Allow => allow(item, by.clone(), at)?,
-                AddressList::Deny => deny(model, item, by.clone(), at)?,
+                AddressList::Deny => deny(protection, item, by.clone(), at)?,
             };
             if !has_entry && free_slots == 0 {
                 let network = oldest.next().ok_or_else(|| list_full_error(list))?;
@@ -83,7 +77,7 @@ pub(in crate::decide) fn add_to_list(
 
 /// Removes networks from a list: all or none.
 pub(in crate::decide) fn delist(
-    model: &Model,
+    protection: &Protection<'_>,
     list: AddressList,
     networks: Vec<IpNet>,
     by: &Actor,
@@ -95,8 +89,8 @@ pub(in crate::decide) fn delist(
         |network| {
             let network = canonical_network(network);
             let is_listed = match list {
-                AddressList::Allow => model.addresses.allowed.get(&network, at).is_some(),
-                AddressList::Deny => model.addresses.denied.get(&network, at).is_some(),
+                AddressList::Allow => protection.addresses.allowed.get(&network, at).is_some(),
+                AddressList::Deny => protection.addresses.denied.get(&network, at).is_some(),
             };
             if !is_listed {
                 return Err(Rejection::NotOnList { network, list });
@@ -113,7 +107,7 @@ pub(in crate::decide) fn delist(
 
 /// List entries that have ended, as events.
 pub(in crate::decide) fn expired_entries(
-    model: &Model,
+    protection: &Protection<'_>,
     at: Timestamp,
 ) -> impl Iterator<Item = DenylistEvent> {
     let delisted = |list| {
@@ -126,18 +120,18 @@ pub(in crate::decide) fn expired_entries(
             })
         }
     };
-    let allowed = model
+    let allowed = protection
         .addresses
         .allowed
         .ended(at)
         .map(delisted(AddressList::Allow));
-    let crowded_out = model
+    let crowded_out = protection
         .addresses
         .denials_ending_for_space()
         .take_while(move |(end, _)| *end <= at)
         .map(|(_, network)| network);
     allowed.chain(
-        model
+        protection
             .addresses
             .denied
             .ended(at)
@@ -182,7 +176,7 @@ fn decide_items<T>(
 }
 
 fn deny(
-    model: &Model,
+    protection: &Protection<'_>,
     item: ListItem,
     by: Actor,
     at: Timestamp,
@@ -193,9 +187,9 @@ fn deny(
         note,
     } = item;
     check_width(network)?;
-    check_blockable(model, network)?;
+    check_blockable(protection, network)?;
     // With equal prefixes the allowlist wins, so a denylist entry would have no effect.
-    if model.addresses.allowed.get(&network, at).is_some() {
+    if protection.addresses.allowed.get(&network, at).is_some() {
         return Err(Rejection::Allowlisted {
             network,
             allowed: network,
@@ -255,24 +249,17 @@ fn list_full_error(list: AddressList) -> Rejection {
     }
 }
 
-/// The shortest allowed prefix, if the network's prefix is shorter.
-pub fn shortest_prefix_if_too_wide(network: &IpNet) -> Option<u8> {
-    let shortest = match network {
-        IpNet::V4(_) => SHORTEST_V4_PREFIX,
-        IpNet::V6(_) => SHORTEST_V6_PREFIX,
-    };
-    (network.prefix_len() < shortest).then_some(shortest)
-}
-
 fn check_width(network: IpNet) -> Result<(), Rejection> {
     shortest_prefix_if_too_wide(&network).map_or(Ok(()), |shortest| {
         Err(Rejection::NetworkTooWide { network, shortest })
     })
 }
 
-fn check_blockable(model: &Model, network: IpNet) -> Result<(), Rejection> {
-    let why = special_meaning_within(&network)
-        .or(model.hosts.owner_within(&network).map(NeverBlocked::Host));
+fn check_blockable(protection: &Protection<'_>, network: IpNet) -> Result<(), Rejection> {
+    let why = special_meaning_within(&network).or(protection
+        .hosts
+        .owner_within(&network)
+        .map(NeverBlocked::Host));
     match why {
         None => Ok(()),
         Some(why) if network.prefix_len() == network.max_prefix_len() => {

@@ -12,13 +12,14 @@ use log_format::time::Timestamp;
 
 use super::endpoints::{Endpoint, Endpoints};
 use crate::address::canonical;
-use crate::decide::{Accounts, Compute, SYSTEM};
+use crate::customers::Customers;
+use crate::decide::{Accounts, SYSTEM};
 use crate::spans::{AddressRange, flatten};
 
 /// The parts of the state that say who owns an address.
 #[derive(Debug, Clone, Copy)]
 pub struct Owners<'a> {
-    pub(crate) compute: &'a Compute,
+    pub(crate) customers: Customers<'a>,
     pub(crate) endpoints: &'a Endpoints,
     pub(crate) accounts: &'a Accounts,
 }
@@ -52,7 +53,7 @@ impl<'a> Owners<'a> {
 
     /// The customer that owns an address, and since when.
     pub(crate) fn owner_and_since(self, address: IpAddr) -> Option<Owner<'a>> {
-        match self.compute.holder_of_address(canonical(address)) {
+        match self.customers.holder_of_address(canonical(address)) {
             Some(holder) => Some(holder).filter(|(customer, _)| *customer != SYSTEM),
             None => self
                 .endpoints
@@ -74,7 +75,7 @@ impl<'a> Owners<'a> {
         self.endpoints.filtered(|network, endpoint| {
             let is_single = network.prefix_len() == network.max_prefix_len();
             let holder = if is_single {
-                self.compute.holder_of_address(network.addr())
+                self.customers.holder_of_address(network.addr())
             } else {
                 None
             };
@@ -90,7 +91,7 @@ impl<'a> Owners<'a> {
             .endpoints
             .iter()
             .map(|(network, endpoint)| (network, self.of_endpoint(endpoint)));
-        let of_servers = self.compute.held_addresses().map(|(address, holder)| {
+        let of_servers = self.customers.held_addresses().map(|(address, holder)| {
             (
                 IpNet::from(address),
                 Some(holder).filter(|(customer, _)| *customer != SYSTEM),

@@ -4,7 +4,7 @@
 //!  never-block ─> lists ─> narrow-block ─> block ─> permanent ─> feeds ─> countries ─> accept
 //! ```
 //!
-//! The order is one pure function. [`crate::decide::Model::verdict`] uses it for the decision
+//! The order is one pure function. [`super::Protection::verdict`] uses it for the decision
 //! model, and the firewall's plan follows that verdict. An explanation uses it for the read models
 //! and also shows the skipped steps. The first step that decides wins, except that a permanent
 //! block overrides a soft block and a block of one port.
@@ -20,7 +20,6 @@ use log_format::time::Timestamp;
 
 use crate::address::NeverBlocked;
 pub use crate::block_table::{BlockedPorts, LiveBlock};
-use crate::decide::Verdict;
 
 /// A step in the order of decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -180,6 +179,42 @@ impl fmt::Display for Passed {
             Self::LocalFacts => f.write_str(
                 "its country is blocked, but this host knows it as a phone or a carrier",
             ),
+        }
+    }
+}
+
+/// What applies to an address: the result of the first step of the order that decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    /// The address is never blocked, whatever the lists say.
+    NeverBlocked(NeverBlocked),
+    /// An administrator has allowed the address. Among administrators' list entries the longest
+    /// prefix wins, and the allowance wins a tie.
+    Allowed {
+        network: IpNet,
+        /// `None` if the entry does not expire.
+        until: Option<Timestamp>,
+    },
+    /// The address is on the denylist.
+    Denied {
+        network: IpNet,
+        /// `None` if the entry does not expire.
+        until: Option<Timestamp>,
+    },
+    /// The address is blocked for a time.
+    Blocked { until: Timestamp },
+    /// The address is blocked on SIP ports for some minutes.
+    SoftBlocked { until: Timestamp },
+    /// No rule applies.
+    Free,
+}
+
+impl Verdict {
+    /// Whether the address is blocked, at least on SIP ports.
+    pub const fn drops(&self) -> bool {
+        match self {
+            Self::Denied { .. } | Self::Blocked { .. } | Self::SoftBlocked { .. } => true,
+            Self::NeverBlocked(_) | Self::Allowed { .. } | Self::Free => false,
         }
     }
 }

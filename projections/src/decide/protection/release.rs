@@ -9,15 +9,15 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 
+use super::command::{Expiry, ListItem, MAX_UNBLOCKED};
 use super::lists;
 use super::settings::{MAX_BLOCK_SECONDS, check_range};
 use crate::address::{canonical, canonical_network};
-use crate::decide::command::{Expiry, ListItem, MAX_UNBLOCKED};
-use crate::decide::{Model, Rejection};
+use crate::decide::{Protection, Rejection};
 
 /// Releases an address on an administrator's request.
 pub(in crate::decide) fn unblock(
-    model: &Model,
+    protection: &Protection<'_>,
     source: IpAddr,
     allow_seconds: Option<u64>,
     by: Actor,
@@ -29,14 +29,15 @@ pub(in crate::decide) fn unblock(
     }
     let network = IpNet::from(source_address);
     let released = address_release_events(
-        model,
+        protection,
         source_address,
         &ReleaseCause::Manual { by: by.clone() },
         at,
     );
     // If there is no block to end, only the expiry of the address's allowlist entry changes.
-    let is_allowed = allow_seconds.is_some() && model.addresses.allowed.get(&network, at).is_some();
-    match wider_denial(model, source_address, &BTreeSet::new(), at) {
+    let is_allowed =
+        allow_seconds.is_some() && protection.addresses.allowed.get(&network, at).is_some();
+    match wider_denial(protection, source_address, &BTreeSet::new(), at) {
         // The denylist entry of the wider network would still block the address.
         Some(network) if allow_seconds.is_none() => {
             return Err(Rejection::DeniedByNetwork {
@@ -56,7 +57,7 @@ pub(in crate::decide) fn unblock(
                 expiry: Expiry::After(seconds),
                 note: Text::default(),
             };
-            lists::add_to_list(model, AddressList::Allow, vec![item], &by, at)?
+            lists::add_to_list(protection, AddressList::Allow, vec![item], &by, at)?
         }
         None => Vec::new(),
     };
@@ -69,7 +70,7 @@ pub(in crate::decide) fn unblock(
 
 /// Releases several addresses and networks, skipping those that are not blocked any more.
 pub(in crate::decide) fn unblock_all(
-    model: &Model,
+    protection: &Protection<'_>,
     networks: Vec<IpNet>,
     by: Actor,
     at: Timestamp,
@@ -92,15 +93,15 @@ pub(in crate::decide) fn unblock_all(
     for network in &networks {
         let released = if network.prefix_len() == network.max_prefix_len() {
             let source_address = network.addr();
-            if let Some(network) = wider_denial(model, source_address, &networks, at) {
+            if let Some(network) = wider_denial(protection, source_address, &networks, at) {
                 return Err(Rejection::DeniedByNetwork {
                     source_address,
                     network,
                 });
             }
-            address_release_events(model, source_address, &cause, at)
+            address_release_events(protection, source_address, &cause, at)
         } else {
-            network_release_events(model, *network, &cause, at)
+            network_release_events(protection, *network, &cause, at)
         };
         // If two addresses are in one blocked network, its block ends only once.
         let new_events: Vec<DenylistEvent> = released
@@ -119,13 +120,13 @@ pub(in crate::decide) fn unblock_all(
 
 /// A denied network that contains an address, apart from `others` and the address itself.
 fn wider_denial(
-    model: &Model,
+    protection: &Protection<'_>,
     address: IpAddr,
     others: &BTreeSet<IpNet>,
     at: Timestamp,
 ) -> Option<IpNet> {
     let single = IpNet::from(address);
-    let mut covering = model
+    let mut covering = protection
         .addresses
         .denied
         .covering(address, at)
@@ -135,14 +136,14 @@ fn wider_denial(
 
 /// The events that end all blocks of an address, and its own denial.
 fn address_release_events(
-    model: &Model,
+    protection: &Protection<'_>,
     source: IpAddr,
     cause: &ReleaseCause,
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
     let blocked_networks: BTreeSet<IpNet> =
-        blocked_networks_containing(model, source, at).collect();
-    let is_listed = model.addresses.is_listed(source, at) || !blocked_networks.is_empty();
+        blocked_networks_containing(protection, source, at).collect();
+    let is_listed = protection.addresses.is_listed(source, at) || !blocked_networks.is_empty();
     let released = DenylistEvent::AddressReleased(AddressReleased {
         source,
         cause: cause.clone(),
@@ -153,7 +154,7 @@ fn address_release_events(
         .into_iter()
         .filter(|network| network.addr() != source);
     let blocked_networks =
-        blocked_networks.flat_map(|network| end_network_block(model, network, cause, at));
+        blocked_networks.flat_map(|network| end_network_block(protection, network, cause, at));
     is_listed
         .then_some(released)
         .into_iter()
@@ -163,11 +164,11 @@ fn address_release_events(
 
 /// The temporarily blocked networks that contain an address.
 fn blocked_networks_containing(
-    model: &Model,
+    protection: &Protection<'_>,
     address: IpAddr,
     at: Timestamp,
 ) -> impl Iterator<Item = IpNet> {
-    let covering = model
+    let covering = protection
         .addresses
         .blocks
         .enclosing_network_blocks(address)
@@ -177,17 +178,17 @@ fn blocked_networks_containing(
 
 /// The events that end the denial of exactly this network, and its temporary block.
 fn network_release_events(
-    model: &Model,
+    protection: &Protection<'_>,
     network: IpNet,
     cause: &ReleaseCause,
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
-    let mut blocks = model.addresses.blocks.blocks(network.addr()).iter();
+    let mut blocks = protection.addresses.blocks.blocks(network.addr()).iter();
     let is_blocked =
         blocks.any(|block| block.network(network.addr()) == network && block.is_live(at));
-    if model.addresses.denied.get(&network, at).is_none() {
+    if protection.addresses.denied.get(&network, at).is_none() {
         return if is_blocked {
-            end_network_block(model, network, cause, at)
+            end_network_block(protection, network, cause, at)
         } else {
             Vec::new()
         };
@@ -198,16 +199,16 @@ fn network_release_events(
 
 /// Ends only the temporary block of a network. If the same network is on the denylist, both stay.
 fn end_network_block(
-    model: &Model,
+    protection: &Protection<'_>,
     network: IpNet,
     cause: &ReleaseCause,
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
-    if model.addresses.denied.get(&network, at).is_some() {
+    if protection.addresses.denied.get(&network, at).is_some() {
         return Vec::new();
     }
     // An expired denial that is not recorded yet would otherwise be removed instead of the block.
-    let is_recorded = model.addresses.denied.has_entry(&network);
+    let is_recorded = protection.addresses.denied.has_entry(&network);
     let ended = is_recorded.then(|| delisted(network, ReleaseCause::Expired));
     ended
         .into_iter()

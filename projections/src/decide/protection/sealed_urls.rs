@@ -11,7 +11,7 @@ use log_format::ids::SecretId;
 
 use super::feeds::Feeds;
 use super::settings::Settings;
-use crate::decide::Model;
+use crate::decide::Protection;
 use crate::url::shortened;
 
 /// A URL as the state stores it.
@@ -54,8 +54,8 @@ pub fn first_unsealed_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<
 }
 
 /// Seals a URL, unless it was replaced since the command was created.
-pub(in crate::decide) fn seal(model: &Model, sealed: UrlSealed) -> Vec<Event> {
-    let is_awaited = stored_urls(&model.settings, &model.feeds).any(|stored| {
+pub(in crate::decide) fn seal(protection: &Protection<'_>, sealed: UrlSealed) -> Vec<Event> {
+    let is_awaited = stored_urls(protection.settings, protection.feeds).any(|stored| {
         stored.feed == sealed.feed.as_ref()
             && stored.sealed.is_none()
             && shortened(stored.url) == sealed.shortened

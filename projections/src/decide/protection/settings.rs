@@ -466,7 +466,7 @@ fn check_change(change: &SettingChange, field: &'static str) -> Result<(), Rejec
 }
 
 /// Why a rule cannot have this mode.
-pub(in crate::decide) fn unfit_mode_error(mode: RuleMode) -> Refused {
+pub(crate) fn unfit_mode_error(mode: RuleMode) -> Refused {
     Refused::invalid(
         "rules",
         mode.name(),

@@ -7,7 +7,7 @@ use log_format::event::{AttackObserved, PhonesSpared, Sanction, Scope, network_o
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::Model;
+use crate::decide::Protection;
 
 /// What a source may not send to the SIP ports of one system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -51,9 +51,13 @@ pub type SystemBlocks = BTreeMap<AtSystem, Sparing>;
 
 /// The blocks that have this address as their source. A block that spares phones applies only while
 /// the log has the list of those phones.
-pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> SystemBlocks {
+pub(super) fn of_source(
+    protection: &Protection<'_>,
+    source: IpAddr,
+    now: Timestamp,
+) -> SystemBlocks {
     let mut planned = SystemBlocks::new();
-    for block in model
+    for block in protection
         .addresses
         .blocks
         .blocks(source)
@@ -66,12 +70,12 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
         else {
             continue;
         };
-        let mut allowances = model.addresses.allowed.covering(source, now);
+        let mut allowances = protection.addresses.allowed.covering(source, now);
         let is_allowed = allowances.any(|(allowed, _)| allowed.contains(&block.network(source)));
         let phones = if key.port.is_some() {
             Some(&[][..])
         } else {
-            model.known_sources.spared(source, key.system)
+            protection.known_sources.spared(source, key.system)
         };
         if !is_allowed && let Some(phones) = phones {
             let until = planned
@@ -91,13 +95,17 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
 
 /// Whether a sensor has asked for a block at all systems that the leader has narrowed or refused,
 /// because phones work from the source.
-pub(super) fn is_overruled(attack: &AttackObserved, model: &Model, now: Timestamp) -> bool {
+pub(super) fn is_overruled(
+    attack: &AttackObserved,
+    protection: &Protection<'_>,
+    now: Timestamp,
+) -> bool {
     Sanction::SoftBlock <= attack.sanction
         && !attack.scope.is_at_system()
-        && model
+        && protection
             .known_sources
             .within(network_of(attack.source, Scope::AroundPhones), now)
             .next()
             .is_some()
-        && !model.verdict(attack.source, now).drops()
+        && !protection.verdict(attack.source, now).drops()
 }

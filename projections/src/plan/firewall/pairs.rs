@@ -10,19 +10,19 @@ use log_format::event::{DenylistEvent, Event};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{Model, Pair, Verdict};
+use crate::decide::{Pair, Protection, Verdict};
 
 /// The maximum number of blocked pairs on one host. Pairs with an attacked server take precedence.
 pub const MAX_PAIRS: usize = 16_384;
 
 /// The pairs that a host blocks, with their ends.
 pub(super) fn blocked_pairs(
-    model: &Model,
+    protection: &Protection<'_>,
     host: HostId,
     now: Timestamp,
 ) -> BTreeMap<Pair, Timestamp> {
-    let is_allowed = |source| matches!(model.verdict(source, now), Verdict::Allowed { .. });
-    let attacked = model
+    let is_allowed = |source| matches!(protection.verdict(source, now), Verdict::Allowed { .. });
+    let attacked = protection
         .addresses
         .pairs
         .live(now)
@@ -35,7 +35,7 @@ pub(super) fn blocked_pairs(
         *end = (*end).max(*until);
     }
     for ((source, closed), until) in ends {
-        for victim in systems_that_do_not_know(model, source, host, now) {
+        for victim in systems_that_do_not_know(protection, source, host, now) {
             let pair = Pair {
                 source,
                 victim,
@@ -50,16 +50,17 @@ pub(super) fn blocked_pairs(
 }
 
 /// Whether an event, which the model has folded, may change the blocked pairs.
-pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
-    let pairs = &model.addresses.pairs;
+pub(super) fn are_changed_by(event: &Event, protection: &Protection<'_>) -> bool {
+    let pairs = &protection.addresses.pairs;
     let Event::Denylist(event) = event else {
         return matches!(event, Event::Compute(_)) && !pairs.is_empty();
     };
     match event {
         DenylistEvent::AddressBlocked(blocked) => pairs.has(blocked.source),
-        DenylistEvent::AddressReleased(released) => {
-            model.compute.server_sending_from(released.source).is_some()
-        }
+        DenylistEvent::AddressReleased(released) => protection
+            .networks()
+            .server_sending_from(released.source)
+            .is_some(),
         DenylistEvent::AddressAllowed(_) | DenylistEvent::AddressDelisted(_) => !pairs.is_empty(),
         DenylistEvent::AddressDenied(_) => false,
     }
@@ -67,16 +68,16 @@ pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
 
 /// The addresses of a host's servers at which the server with this address is an unknown source.
 fn systems_that_do_not_know(
-    model: &Model,
+    protection: &Protection<'_>,
     source: IpAddr,
     host: HostId,
     now: Timestamp,
 ) -> Vec<IpAddr> {
-    let compute = &model.compute;
-    let Some(attacker) = compute.server_sending_from(source) else {
+    let networks = protection.networks();
+    let Some(attacker) = networks.server_sending_from(source) else {
         return Vec::new();
     };
-    let systems: Vec<IpAddr> = model
+    let systems: Vec<IpAddr> = protection
         .known_sources
         .of(source, now)
         .map(|pair| pair.system)
@@ -84,14 +85,17 @@ fn systems_that_do_not_know(
     // Being a business partner of the attacker does not count, since answering one request is
     // enough to become one.
     let is_client = |address| {
-        model
+        protection
             .known_sources
             .of(address, now)
             .any(|pair| pair.system == source && pair.phones_until.is_some())
     };
-    let others = compute.servers().filter(|server| server.place.host == host);
+    let others = networks
+        .inventory()
+        .servers()
+        .filter(|server| server.place.host == host);
     let others = others.filter(|server| server.profile.customer != attacker.profile.customer);
-    let addresses = others.flat_map(|server| compute.sending_addresses(server));
+    let addresses = others.flat_map(|server| networks.sending_addresses(server));
     let reachable = addresses.filter(|address| address.is_ipv4() == source.is_ipv4());
     reachable
         .filter(|address| !systems.contains(address) && !is_client(*address))

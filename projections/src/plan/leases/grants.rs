@@ -9,7 +9,8 @@ use log_format::event::{FenceStage, Leftover, LeftoverKind, Step};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Server, Task};
+use crate::failover::Failover;
+use crate::decide::{Server, Task};
 
 /// What happens to the lease of each server of a host.
 #[derive(Debug, Default)]
@@ -33,32 +34,31 @@ pub(super) struct Lists {
 impl Lists {
     /// The lists for leases of `seconds`. No lease is released under a waiver in `spent`.
     pub(super) fn of(
-        compute: &Compute,
+        failover: Failover<'_>,
         host: HostId,
         seconds: u32,
         spent: &BTreeMap<ServerId, Timestamp>,
     ) -> Self {
         let mut lists = Self::default();
-        let policy = compute.leases_of(host).policy;
+        let policy = failover.inventory().leases_of(host).policy;
         // A takeover ends the renewals. A longer lease from before has to end with them, or the
         // server would outlive the shorter wait that the host promises next.
         let may_have_longer = policy.absence.is_some() || seconds < policy.seconds;
         #[cfg(bug = "long_lease_outlives_terms")]
         let may_have_longer =
             may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
-        for server in compute.servers().filter(|server| server.place.host == host) {
-            if compute.takeover_of(server).is_some_and(Task::ends_lease) {
-                if may_have_longer && !compute.is_gateway_fence_armed(server.id) {
+        for server in failover.inventory().servers().filter(|server| server.place.host == host) {
+            if failover.takeover_of(server).is_some_and(Task::ends_lease) {
+                if may_have_longer && !failover.is_gateway_fence_armed(server.id) {
                     lists.revoked.push(server.id);
                 }
                 continue;
-            } else if seconds == 0 || !compute.is_leased(server) {
+            } else if seconds == 0 || !failover.is_leased(server) {
                 lists.free.push(server.id);
             } else {
-                lists.add_replicated(compute, server, spent.get(&server.id));
+                lists.add_replicated(failover, server, spent.get(&server.id));
             }
-            let changing = compute
-                .fence_of(server.id)
+            let changing = failover.fence_of(server.id)
                 .filter(|fence| fence.stage != FenceStage::Armed);
             lists
                 .staged
@@ -66,12 +66,12 @@ impl Lists {
         }
         // A VM that arrives by live migration has a lease here before this host owns it.
         let arriving = || {
-            compute
-                .open_tasks()
+            failover
+                .inventory().open_tasks()
                 .filter(|task| task.may_have_arrived() && task.host() == host)
         };
         for (task, server) in
-            arriving().filter_map(|task| Some((task, compute.server(task.server()?)?)))
+            arriving().filter_map(|task| Some((task, failover.inventory().server(task.server()?)?)))
         {
             match task.step() {
                 _ if seconds == 0 => lists.free.push(server.id),
@@ -82,8 +82,8 @@ impl Lists {
             }
         }
         let leftover = || {
-            compute
-                .leftovers()
+            failover
+                .inventory().leftovers()
                 .map(|(leftover, _)| leftover)
                 .filter(|leftover| leftover.place.host == host)
         };
@@ -109,12 +109,12 @@ impl Lists {
         };
         lists
             .free
-            .extend(compute.servers().filter(has_left).map(|server| server.id));
+            .extend(failover.inventory().servers().filter(has_left).map(|server| server.id));
         lists
     }
 
-    fn add_replicated(&mut self, compute: &Compute, server: &Server, spent: Option<&Timestamp>) {
-        let may_waive = compute.may_waive(server);
+    fn add_replicated(&mut self, failover: Failover<'_>, server: &Server, spent: Option<&Timestamp>) {
+        let may_waive = failover.may_waive(server);
         let is_waived = server.waived_at.is_some_and(|at| Some(&at) != spent);
         #[cfg(bug = "released_before_waiver")]
         let is_waived = is_waived || log_format::planted::is_on("released_before_waiver");
@@ -122,8 +122,7 @@ impl Lists {
             return self.waived.push(server.id);
         }
         self.renewed.push((server.id, server.profile.grace_seconds));
-        let fence = compute
-            .fence_of(server.id)
+        let fence = failover.fence_of(server.id)
             .filter(|fence| fence.stage != FenceStage::Disarming);
         #[cfg(bug = "gateway_renews_nothing")]
         let fence = if log_format::planted::is_on("gateway_renews_nothing") {
@@ -133,7 +132,7 @@ impl Lists {
         };
         self.fenced.extend(fence.map(|fence| FencedServer {
             server: server.id,
-            epoch: compute.settled_epoch(server),
+            epoch: failover.settled_epoch(server),
             network: fence.network.clone(),
             address: fence.address,
             confirmed_at: Duration::ZERO,

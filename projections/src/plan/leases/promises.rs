@@ -8,8 +8,9 @@ use std::time::Duration;
 use log_format::event::{Output, Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
 
+use crate::failover::Failover;
 use super::HostContext;
-use crate::decide::{Compute, Server, Task};
+use crate::decide::{Server, Task};
 
 /// The longest lease that a standby promises, in seconds. It bounds the wait of a takeover.
 const MAX_SECONDS: u32 = 600;
@@ -21,18 +22,18 @@ pub type Promised = BTreeMap<HostId, Vec<ServerId>>;
 
 /// Whether promises can renew a server's lease. They cannot in a shared pool, where any host could
 /// take the server over, and they are not needed if the gateway renews it.
-fn takes_promises(compute: &Compute, server: &Server) -> bool {
-    !compute.is_shared(&server.place) && compute.fence_of(server.id).is_none()
+fn takes_promises(failover: Failover<'_>, server: &Server) -> bool {
+    !failover.inventory().is_shared(&server.place) && failover.fence_of(server.id).is_none()
 }
 
 /// The hosts to ask for these servers.
-pub(super) fn standbys_to_ask(compute: &Compute, renewed: &[(ServerId, u32)]) -> Promised {
+pub(super) fn standbys_to_ask(failover: Failover<'_>, renewed: &[(ServerId, u32)]) -> Promised {
     let mut asked = Promised::new();
-    let servers = renewed.iter().filter_map(|(id, _)| compute.server(*id));
+    let servers = renewed.iter().filter_map(|(id, _)| failover.inventory().server(*id));
     for server in servers
-        .filter(|server| takes_promises(compute, server) && compute.takeover_of(server).is_none())
+        .filter(|server| takes_promises(failover, server) && failover.takeover_of(server).is_none())
     {
-        for host in compute.standbys(server) {
+        for host in failover.standbys(server) {
             asked.entry(host).or_default().push(server.id);
         }
     }
@@ -42,7 +43,7 @@ pub(super) fn standbys_to_ask(compute: &Compute, renewed: &[(ServerId, u32)]) ->
 
 /// Whether every standby of a server of this host has promised.
 pub(super) fn is_promised(
-    compute: &Compute,
+    failover: Failover<'_>,
     host: HostId,
     id: ServerId,
     promised: &Promised,
@@ -52,10 +53,10 @@ pub(super) fn is_promised(
             .get(&standby)
             .is_some_and(|servers| servers.contains(&id))
     };
-    compute.server(id).is_some_and(|server| {
+    failover.inventory().server(id).is_some_and(|server| {
         server.place.host == host
-            && takes_promises(compute, server)
-            && compute.standbys(server).map(has_promised).min() == Some(true)
+            && takes_promises(failover, server)
+            && failover.standbys(server).map(has_promised).min() == Some(true)
     })
 }
 
@@ -89,12 +90,12 @@ impl Promises {
         // that.
         let length = Duration::from_secs(seconds.into());
         let is_length_allowed =
-            seconds <= MAX_SECONDS && length <= context.compute.lease_length(holder);
+            seconds <= MAX_SECONDS && length <= context.failover.lease_length(holder);
         let belongs_to_holder = |server: &Server| {
-            server.place.host == holder && context.compute.takeover_of(server).is_none()
+            server.place.host == holder && context.failover.takeover_of(server).is_none()
         };
         servers.retain(|id| {
-            is_length_allowed && context.compute.server(*id).is_some_and(belongs_to_holder)
+            is_length_allowed && context.failover.inventory().server(*id).is_some_and(belongs_to_holder)
         });
         self.until.retain(|_, until| context.now < *until);
         for id in &servers {
@@ -107,7 +108,7 @@ impl Promises {
     /// Until when a promise holds back a takeover whose wait for the source's lease is over.
     pub(in crate::plan) fn binding_until(
         &self,
-        compute: &Compute,
+        failover: Failover<'_>,
         task: &Task,
     ) -> Option<Duration> {
         #[cfg(bug = "promise_forgotten")]
@@ -124,8 +125,8 @@ impl Promises {
         if !has_outwaited {
             return None;
         }
-        let server = compute.server(task.server()?)?;
-        let wait = compute.wait_after_renewal(server);
+        let server = failover.inventory().server(task.server()?)?;
+        let wait = failover.wait_after_renewal(server);
         let inherited = self.started + wait;
         (!wait.is_zero()).then(|| {
             self.until

@@ -55,11 +55,11 @@ pub(super) fn present_values(views: &ReadModels) -> Vec<Event> {
 }
 
 fn granted_settings(views: &ReadModels) -> Vec<Event> {
-    views.compute.granted_settings_events()
+    views.compute.servers().granted_settings_events()
 }
 
 fn certificate_setup(views: &ReadModels) -> Vec<Event> {
-    views.compute.certificate_setup_events().collect()
+    views.compute.networks().certificate_setup_events().collect()
 }
 
 fn automatic_denials(views: &ReadModels) -> Vec<Event> {
@@ -73,15 +73,15 @@ fn automatic_denials(views: &ReadModels) -> Vec<Event> {
 fn call_choices(views: &ReadModels) -> Vec<Event> {
     views
         .compute
-        .call_retention_events()
+        .customers().call_retention_events()
         .map(Event::from)
         .collect()
 }
 
 fn reach_rules(views: &ReadModels) -> Vec<Event> {
-    let reach_events = views.compute.networks().map(|network| NetworkReachSet {
+    let reach_events = views.compute.networks().all().map(|network| NetworkReachSet {
         name: network.name.clone(),
-        reaches: views.compute.reach_rules_of_network(network).to_vec(),
+        reaches: views.compute.networks().reach_rules_of_network(network).to_vec(),
     });
     reach_events
         .filter(|set| !set.reaches.is_empty())
@@ -92,7 +92,7 @@ fn reach_rules(views: &ReadModels) -> Vec<Event> {
 fn datasets(views: &ReadModels) -> Vec<Event> {
     views
         .compute
-        .datasets()
+        .copies().datasets()
         .map(|dataset| {
             DatasetDefined {
                 dataset: dataset.clone(),
@@ -103,7 +103,7 @@ fn datasets(views: &ReadModels) -> Vec<Event> {
 }
 
 fn repositories(views: &ReadModels) -> Vec<Event> {
-    let defined = views.compute.repositories().map(|(dataset, state)| {
+    let defined = views.compute.copies().repositories().map(|(dataset, state)| {
         RepositoryDefined {
             dataset: dataset.clone(),
             repository: state.repository.clone(),
@@ -116,7 +116,7 @@ fn repositories(views: &ReadModels) -> Vec<Event> {
 fn removal_choices(views: &ReadModels) -> Vec<Event> {
     let protected = views
         .compute
-        .repositories()
+        .copies().repositories()
         .filter(|(_, state)| state.never_deletes);
     protected
         .map(|(dataset, _)| {
@@ -132,7 +132,7 @@ fn removal_choices(views: &ReadModels) -> Vec<Event> {
 fn schedules(views: &ReadModels) -> Vec<Event> {
     views
         .compute
-        .plans()
+        .copies().plans()
         .map(|plan| {
             ScheduleDefined {
                 schedule: plan.schedule.clone(),
@@ -143,7 +143,7 @@ fn schedules(views: &ReadModels) -> Vec<Event> {
 }
 
 fn failover_policies(views: &ReadModels) -> Vec<Event> {
-    let replicating = views.compute.plans().filter(|plan| plan.is_replication());
+    let replicating = views.compute.copies().plans().filter(|plan| plan.is_replication());
     replicating
         .map(|plan| {
             FailoverSet {
@@ -156,7 +156,7 @@ fn failover_policies(views: &ReadModels) -> Vec<Event> {
 }
 
 fn defaults(views: &ReadModels) -> Vec<Event> {
-    Vec::from_iter(views.compute.defaults().map(|defaults| {
+    Vec::from_iter(views.compute.copies().defaults().map(|defaults| {
         DefaultsSet {
             defaults: defaults.clone(),
         }
@@ -165,7 +165,7 @@ fn defaults(views: &ReadModels) -> Vec<Event> {
 }
 
 fn following_schedules(views: &ReadModels) -> Vec<Event> {
-    let following = views.compute.plans().filter(|plan| plan.follows_defaults);
+    let following = views.compute.copies().plans().filter(|plan| plan.follows_defaults);
     following
         .map(|plan| {
             DefaultsFollowed {
@@ -180,7 +180,7 @@ fn following_schedules(views: &ReadModels) -> Vec<Event> {
 fn descriptions(views: &ReadModels) -> Vec<Event> {
     views
         .compute
-        .descriptions()
+        .customers().descriptions()
         .cloned()
         .map(Event::from)
         .collect()

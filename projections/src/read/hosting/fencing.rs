@@ -1,7 +1,8 @@
 //! Texts that explain how a server is fenced.
 
-use super::Hosting;
+use crate::alerts::AlertContext;
 use crate::decide::{FenceGap, Server};
+use crate::failover::Failover;
 
 /// Why a server with a lease is not fenced by its gateway.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,25 +15,27 @@ pub struct MajorityReason {
     pub command: Option<String>,
 }
 
-impl Hosting<'_> {
+impl Failover<'_> {
     /// Whether its gateway may keep a server on the network, and no standby has said if it answers.
-    pub fn may_still_be_running(self, server: &Server) -> bool {
-        self.compute.is_kept_by_gateway(server) && self.compute.probe_answer_of(server.id).is_none()
+    pub(crate) fn may_still_be_running(self, server: &Server) -> bool {
+        self.is_kept_by_gateway(server) && self.networks().probe_answer_of(server.id).is_none()
     }
 
     /// Whether a server is silent although its gateway would keep it on the network.
-    pub fn has_fallen_silent(self, server: &Server) -> bool {
-        self.compute.is_kept_by_gateway(server)
-            && self.compute.unanswered_since(server.id).is_some()
+    pub(crate) fn has_fallen_silent(self, server: &Server) -> bool {
+        self.is_kept_by_gateway(server) && self.unanswered_since(server.id).is_some()
     }
 
     /// Why a server leaves the network when its host loses the majority and its standbys. `None` if
     /// it stays, because its gateway fences it or it has no lease.
-    pub fn why_fenced_by_majority(self, server: &Server) -> Option<MajorityReason> {
-        let compute = self.compute;
-        if compute.is_gateway_fence_armed(server.id)
-            || !compute.is_leased(server)
-            || !compute.has_lease(server)
+    pub(crate) fn why_fenced_by_majority(
+        self,
+        context: AlertContext<'_>,
+        server: &Server,
+    ) -> Option<MajorityReason> {
+        if self.is_gateway_fence_armed(server.id)
+            || !self.is_leased(server)
+            || !self.has_lease(server)
         {
             return None;
         }
@@ -43,7 +46,7 @@ impl Hosting<'_> {
                 command,
             })
         };
-        let Some(gap) = compute.fence_gap(server) else {
+        let Some(gap) = self.fence_gap(server) else {
             return reason(
                 "changing",
                 "the change to the gateway is not complete yet".to_owned(),
@@ -55,7 +58,7 @@ impl Hosting<'_> {
             .addresses()
             .next()
             .map_or("", |address| &address.network);
-        let host = self.host_name(server.place.host);
+        let host = context.host_name(server.place.host);
         let show_command = Some(format!("palisade network show {network}"));
         let (detail, command) = match gap {
             FenceGap::Chosen => (
@@ -74,14 +77,14 @@ impl Hosting<'_> {
             FenceGap::GatewaySilent(asker) => (
                 format!(
                     "the gateway of {network} does not answer the probes of {}",
-                    self.host_name(asker)
+                    context.host_name(asker)
                 ),
                 show_command,
             ),
             FenceGap::Unheard(standby) => (
                 format!(
                     "{host} and {} do not hear each other on {network}",
-                    self.host_name(standby)
+                    context.host_name(standby)
                 ),
                 show_command,
             ),

@@ -1,19 +1,19 @@
-//! Texts that explain why a server does not fail over, leave a drained host or have a copy.
+//! Texts that explain why a server does not fail over or does not leave a drained host.
 
 use std::time::Duration;
 
-use log_format::event::{Actor, Filtered, Problem, SnapshotPurpose, TaskOutcome, Text};
+use log_format::event::{Problem, TaskOutcome};
 use log_format::ids::HostId;
 use log_format::time::format_seconds;
 
-use super::Hosting;
-use crate::decide::{
-    Dependence, DrainState, FailoverHold, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Server, Task,
-};
+use super::display::actor_name;
+use crate::alerts::AlertContext;
+use crate::decide::{Dependence, DrainState, FailoverHold, MAX_FAILOVERS_AN_HOUR, Server, Task};
+use crate::failover::Failover;
 
-impl<'a> Hosting<'a> {
+impl<'a> Failover<'a> {
     /// Why a server does not fail over by itself.
-    pub fn hold_text(self, server: &Server, hold: FailoverHold) -> String {
+    pub(crate) fn hold_text(self, server: &Server, hold: FailoverHold) -> String {
         let format_duration = |time: Duration| format_seconds(time.as_secs());
         let reason = match hold {
             FailoverHold::NoLease => {
@@ -49,9 +49,9 @@ impl<'a> Hosting<'a> {
 
     /// The problem of a server's newest failed failover since its host went down.
     fn last_failover_problem(self, server: &Server) -> Option<&'a Problem> {
-        let (_, since) = self.compute.outage_of(server)?;
+        let (_, since) = self.networks().outage_of(server)?;
         let task = self
-            .compute
+            .inventory()
             .failed_failover(server.id)
             .filter(|task| since <= task.started_at)?;
         if let Some((_, TaskOutcome::Failed(problem))) = &task.end {
@@ -61,58 +61,20 @@ impl<'a> Hosting<'a> {
         }
     }
 
-    /// What a server's protection lacks.
-    pub fn gap_text(self, gap: &ProtectionGap<'_>) -> String {
-        match *gap {
-            ProtectionGap::NoSchedule => {
-                "no job replicates it or backs it up any more; add it to one, or set --exclude-from-backup always".to_owned()
-            }
-            ProtectionGap::OnTarget(schedule) => {
-                format!(
-                    "it runs on the target of the job {schedule}, so it is not replicated; move it, or add a job to another host"
-                )
-            }
-            ProtectionGap::NoRecoveryPoint(schedule) => {
-                format!("it has no recovery point until the job {schedule} runs")
-            }
-            ProtectionGap::Outdated(schedule) => {
-                format!("its recovery points are from before it got other data, until the job {schedule} runs")
-            }
-            ProtectionGap::NoBackup(schedule) => format!("it has no backup until the job {schedule} runs"),
-            ProtectionGap::NoBridge(host, bridge) => {
-                format!(
-                    "host {} has its recovery points but not the bridge {bridge}, so it cannot take over",
-                    self.host_name(host)
-                )
-            }
-            ProtectionGap::RestoreTestFailed(point, problem) => {
-                let what = if matches!(point.purpose, SnapshotPurpose::Backup(_)) {
-                    "backup"
-                } else {
-                    "recovery point"
-                };
-                format!(
-                    "its {what} {:.8} failed its restore test: {}",
-                    point.id.to_string(),
-                    escape_for_display(&problem.detail)
-                )
-            }
-        }
-    }
-
     /// Why phones depend on one host to reach a server of another host, and how to end that
     /// dependence.
-    pub fn dependence_text(
+    pub(crate) fn dependence_text(
         self,
+        context: AlertContext<'_>,
         host: HostId,
         server: &Server,
         address: std::net::IpAddr,
         dependence: Dependence,
     ) -> (String, String) {
-        let host = self.host_name(host);
+        let host = context.host_name(host);
         let name = &server.profile.name;
         let network = self
-            .compute
+            .networks()
             .network_with(address)
             .map_or("NAME", |network| &network.name);
         let (what, remedy) = match dependence {
@@ -146,7 +108,12 @@ impl<'a> Hosting<'a> {
     }
 
     /// Why a server does not leave a drained host, or does not return to it.
-    pub fn drain_problem(self, host: HostId, state: DrainState<'_>) -> Option<String> {
+    pub(crate) fn drain_problem(
+        self,
+        context: AlertContext<'_>,
+        host: HostId,
+        state: DrainState<'_>,
+    ) -> Option<String> {
         let describe_failure = |task: Option<&Task>| match task.and_then(|task| task.end.as_ref()) {
             Some((_, TaskOutcome::Failed(problem))) => {
                 format!("its move failed: {}", problem.detail)
@@ -157,12 +124,12 @@ impl<'a> Hosting<'a> {
             Some((_, TaskOutcome::Completed)) => "it was moved again afterwards".to_owned(),
             None => "its move failed".to_owned(),
         };
-        let name = self.host_name(host);
+        let name = context.host_name(host);
         match state {
-            DrainState::NoRoom if self.compute.is_away(host) => {
+            DrainState::NoRoom if self.inventory().is_away(host) => {
                 Some(format!("host {name} does not answer"))
             }
-            DrainState::NoRoom if self.compute.is_draining(host) => Some(
+            DrainState::NoRoom if self.inventory().is_draining(host) => Some(
                 "no other host has the memory, the kind of pool and the networks for it".to_owned(),
             ),
             DrainState::NoRoom => Some(format!(
@@ -170,53 +137,6 @@ impl<'a> Hosting<'a> {
             )),
             DrainState::Failed(task) => Some(describe_failure(task)),
             DrainState::Queued | DrainState::Moving(_) | DrainState::Done => None,
-        }
-    }
-}
-
-/// Makes untrusted text from another host or a server safe to display.
-pub fn escape_for_display(text: &str) -> String {
-    if text
-        .bytes()
-        .all(|byte| matches!(byte, b' '..=b'~') && byte != b'\\')
-    {
-        return text.to_owned();
-    }
-    text.split_inclusive(|_| true)
-        .map(|character| Text::new(character.as_bytes()).visible())
-        .collect()
-}
-
-/// The name of a user, or `system`.
-pub fn actor_name(actor: &Actor) -> String {
-    match actor {
-        Actor::System => "system".to_owned(),
-        Actor::Administrator(name) => name.visible(),
-    }
-}
-
-/// Describes the packets that a filter has caught.
-pub fn filtered_text(packet: Filtered) -> String {
-    match packet {
-        Filtered::Mac(mac) => format!("frames from the MAC address {mac}"),
-        Filtered::Address(address) => format!("packets from the address {address}"),
-        Filtered::DhcpAnswer => "answers of a DHCP server".to_owned(),
-        Filtered::RouterAdvertisement => "router advertisements".to_owned(),
-        Filtered::OtherProtocol => "frames with a VLAN tag or another protocol than IP".to_owned(),
-        Filtered::PeerPort(port) => format!("packets for the hosts' own port {port}"),
-        Filtered::ConsolePort(port) => format!("packets for the console at port {port}"),
-        Filtered::ClosedNetwork(address) => {
-            format!("packets for {address}, in a network that is closed to it")
-        }
-        Filtered::Host(..) => format!(
-            "packets for a host, at {}",
-            packet.address_or_port().unwrap_or_default()
-        ),
-        Filtered::PrivateNetwork(..) => {
-            format!(
-                "packets for {}, in a private network",
-                packet.address_or_port().unwrap_or_default()
-            )
         }
     }
 }

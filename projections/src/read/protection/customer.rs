@@ -12,11 +12,11 @@ use log_format::time::Timestamp;
 use super::denylist::{DenylistRow, Reason};
 use super::explain::LocalFacts;
 use super::sentence::describe_attack;
+use super::state::ProtectionViews;
 use crate::address::{canonical, format_network};
 use crate::decide::precedence::{names_one_address, verdict};
 use crate::decide::{CustomerLists, KnownSourceState, Systems, Verdict};
 use crate::moment::moment;
-use crate::read::ReadModels;
 
 /// What happens to an address's packets to the systems of a customer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -237,7 +237,7 @@ pub struct CustomerBlock<'a> {
 /// The protection of one customer at one time.
 #[derive(Debug)]
 pub struct CustomerView<'a> {
-    views: &'a ReadModels,
+    views: ProtectionViews<'a>,
     customer: &'a str,
     lists: &'a CustomerLists,
     /// The customer's systems. They are computed on first use, since that walks all systems.
@@ -246,19 +246,23 @@ pub struct CustomerView<'a> {
 }
 
 impl<'a> CustomerView<'a> {
-    pub fn new(views: &'a ReadModels, customer: &'a str, now: Timestamp) -> Self {
+    pub fn new(views: ProtectionViews<'a>, customer: &'a str, now: Timestamp) -> Self {
         Self {
             views,
             customer,
-            lists: views.compute.lists_of(customer),
+            lists: views.protection.customers.lists_of(customer),
             systems: OnceCell::new(),
             now,
         }
     }
 
     fn systems(&self) -> &Systems {
-        self.systems
-            .get_or_init(|| self.views.owners().systems(|owner| owner == self.customer))
+        self.systems.get_or_init(|| {
+            self.views
+                .protection
+                .owners()
+                .systems(|owner| owner == self.customer)
+        })
     }
 
     /// Whether the answering host drops what a phone sends to the customer's system with these
@@ -313,7 +317,7 @@ impl<'a> CustomerView<'a> {
 
     /// The customer's systems at which an address is a known source.
     pub fn known_sources_of(&self, address: IpAddr) -> Vec<KnownSourceState> {
-        let pairs = self.views.known_sources.of(address, self.now);
+        let pairs = self.views.protection.known_sources.of(address, self.now);
         pairs
             .filter(|pair| self.systems().owned_at(pair.system, pair.seen_at))
             .collect()
@@ -323,6 +327,7 @@ impl<'a> CustomerView<'a> {
     pub fn office_addresses(&self) -> BTreeSet<IpAddr> {
         let pairs = self
             .views
+            .protection
             .known_sources
             .pairs(self.now)
             .filter(|pair| self.systems().owned_at(pair.system, pair.seen_at));
@@ -333,7 +338,7 @@ impl<'a> CustomerView<'a> {
     /// from which its phones have worked, and those that it has unblocked. Blocks of its phones
     /// come first, then the newest.
     pub fn blocks(&self) -> Vec<CustomerBlock<'a>> {
-        let denylist = &self.views.denylist;
+        let denylist = self.views.denylist;
         let now = self.now;
         let offices = self.office_addresses();
         let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
@@ -407,7 +412,11 @@ impl<'a> CustomerView<'a> {
     /// attack on a third one would reveal both. A block at another customer's system does not
     /// concern this one.
     fn concerns_customer(&self, row: &DenylistRow<'_>) -> bool {
-        let holder = self.views.compute.holder_of_address(row.address);
+        let holder = self
+            .views
+            .protection
+            .customers
+            .holder_of_address(row.address);
         (holder.is_none_or(|(holder, _)| holder == self.customer) && !row.scope.is_at_system())
             || matches!(self.cause(row), Cause::Attack { .. })
     }
@@ -489,17 +498,21 @@ impl<'a> CustomerView<'a> {
     }
 }
 
-impl ReadModels {
+impl<'a> ProtectionViews<'a> {
     /// The customers with a list entry or an unblock for an address.
     pub fn customers_with_rule_for(
-        &self,
+        self,
         address: IpAddr,
         now: Timestamp,
-    ) -> impl Iterator<Item = &str> {
+    ) -> impl Iterator<Item = &'a str> {
         let address = canonical(address);
-        let deciding = self.compute.customer_lists().filter(move |(_, lists)| {
-            lists.unblock(address, now).is_some() || lists.entry_for(address, now).is_some()
-        });
+        let deciding = self
+            .protection
+            .customers
+            .customer_lists()
+            .filter(move |(_, lists)| {
+                lists.unblock(address, now).is_some() || lists.entry_for(address, now).is_some()
+            });
         deciding.map(|(customer, _)| customer)
     }
 }

@@ -15,10 +15,11 @@ use serde::{Deserialize, Serialize};
 
 use super::order::{BlockKey, RowOrder};
 use super::search::{BlockSearch, page_of};
+use super::user_agent::attacker_user_agent;
 use crate::block_table::{Block, BlockTable};
 use crate::decide::DeniedBy;
 use crate::decide::precedence::AddressRules;
-use crate::networks::{Listed, NetworkList};
+use crate::network_list::{Listed, NetworkList};
 use crate::read::{Found, Page, TextFilter};
 
 /// A block or denial in force. Borrowed from the view, so that a query copies nothing large.
@@ -564,7 +565,7 @@ impl Detail {
                     evidence: *evidence,
                     count: *count,
                     victim: Some(*victim).filter(|victim| !victim.is_unspecified()),
-                    user_agent: crate::read::attacker_user_agent(entry.envelope, &blocked)
+                    user_agent: attacker_user_agent(entry.envelope, &blocked)
                         .cloned()
                         .unwrap_or_default(),
                     known_user_agent: *known_user_agent,

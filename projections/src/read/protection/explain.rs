@@ -12,10 +12,11 @@ use super::attacks::{AttackFilter, AttackOrder, AttackRow, Dimension};
 use super::denylist::{AllowedRow, DenylistRow};
 use super::known_sources::KnownSourceRow;
 use super::notes::NoteRow;
+use super::state::ProtectionViews;
 use crate::address::canonical;
 use crate::decide::precedence::{self, AddressRules, CountryAccess, LiveBlock, Passed, Ruling};
 use crate::decide::{Endpoint, Exclusion, Server, Verdict};
-use crate::read::{Page, ReadModels};
+use crate::read::Page;
 
 /// The maximum number of attacks and notes in an explanation. The newest are shown, which is enough
 /// to see what an address does.
@@ -86,25 +87,25 @@ pub struct Explanation<'a> {
     /// The address's removal from the known sources, if any, and then its row for each telephone
     /// system.
     pub known_sources: Vec<KnownSourceRow<'a>>,
-    pub(in crate::read) views: &'a ReadModels,
+    pub(in crate::read) views: ProtectionViews<'a>,
 }
 
-impl ReadModels {
+impl<'a> ProtectionViews<'a> {
     /// Explains an address, and one of its ports if `port` is set. It walks all notes, so it is
     /// only for administrators' requests.
-    pub fn explain(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> Explanation<'_> {
+    pub fn explain(self, address: IpAddr, port: Option<u16>, now: Timestamp) -> Explanation<'a> {
         self.explain_with(address, port, LocalFacts::default(), now)
     }
 
     /// Explains an address as [`Self::explain`] does, adding the data that only the answering host
     /// has.
     pub fn explain_with(
-        &self,
+        self,
         address: IpAddr,
         port: Option<u16>,
         local_facts: LocalFacts,
         now: Timestamp,
-    ) -> Explanation<'_> {
+    ) -> Explanation<'a> {
         let address = canonical(address);
         let country_access = match local_facts
             .country
@@ -165,8 +166,8 @@ impl ReadModels {
             attacks,
             notes_total: notes.len(),
             notes: notes.into_iter().take(MAX_SHOWN).collect(),
-            server: self.compute.server_sending_from(address),
-            system: self.endpoints.of(address),
+            server: self.protection.networks().server_sending_from(address),
+            system: self.protection.endpoints.of(address),
             known_sources: self.known_sources_of(address, now).collect(),
             views: self,
         }
@@ -175,7 +176,7 @@ impl ReadModels {
     /// The ruling, including the blocks that spare an address's working phones. Such a block counts
     /// as a block of each port that it drops.
     fn ruling_with_spared_phones(
-        &self,
+        self,
         mut rules: AddressRules,
         blocks: &[DenylistRow<'_>],
         phone_address: Option<SocketAddr>,
@@ -210,16 +211,18 @@ impl ReadModels {
 
     /// The working phones that a block lets through. `None` for a block that spares no phones, and
     /// for one that drops nothing because its list is gone.
-    pub fn phones_spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
+    pub fn phones_spared_by(self, row: &DenylistRow<'_>) -> Option<&'a [SocketAddr]> {
         if row.scope != Scope::AroundPhones {
             return None;
         }
-        self.known_sources.spared(row.address, row.system()?)
+        self.protection
+            .known_sources
+            .spared(row.address, row.system()?)
     }
 
     /// Whether a block of a phone's address drops that phone, at the systems where the block
     /// applies.
-    pub(super) fn block_drops_phone(&self, row: &DenylistRow<'_>, phone: SocketAddr) -> bool {
+    pub(super) fn block_drops_phone(self, row: &DenylistRow<'_>, phone: SocketAddr) -> bool {
         match row.scope {
             Scope::Address | Scope::Prefix(_) => true,
             Scope::AddressPort(port) | Scope::PortAtSystem(port) => port == phone.port(),

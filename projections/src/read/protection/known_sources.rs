@@ -5,9 +5,10 @@ use std::net::IpAddr;
 use log_format::event::KnownSource;
 use log_format::time::Timestamp;
 
-use super::sentence::actor_phrase;
+use super::state::ProtectionViews;
 use crate::decide::{KnownSourceRemoval, KnownSourceState};
-use crate::read::{Found, Page, ReadModels, TextFilter};
+use crate::read::{Found, Page, TextFilter};
+use crate::wording::actor_phrase;
 
 /// A row of the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,20 +42,26 @@ pub struct KnownSourceQuery<'a> {
     pub page: Page,
 }
 
-impl ReadModels {
+impl<'a> ProtectionViews<'a> {
     /// A page of the list at `now`, in order of source and system; a source's removal comes first.
     pub fn find_known_sources(
-        &self,
+        self,
         query: KnownSourceQuery<'_>,
         now: Timestamp,
-    ) -> Found<KnownSourceRow<'_>> {
+    ) -> Found<KnownSourceRow<'a>> {
         let KnownSourceQuery { text, kind, page } = query;
         let removals = self
+            .protection
             .known_sources
             .removals(now)
             .map(KnownSourceRow::Removal);
         let mut rows: Vec<KnownSourceRow<'_>> = removals
-            .chain(self.known_sources.pairs(now).map(KnownSourceRow::Pair))
+            .chain(
+                self.protection
+                    .known_sources
+                    .pairs(now)
+                    .map(KnownSourceRow::Pair),
+            )
             .filter(|row| kind.is_none_or(|kind| row.has_kind(kind)))
             .filter(|row| text.is_none_or(|text| self.known_source_matches(row, text)))
             .collect();
@@ -67,22 +74,26 @@ impl ReadModels {
 
     /// The rows of one source at `now`.
     pub fn known_sources_of(
-        &self,
+        self,
         source: IpAddr,
         now: Timestamp,
-    ) -> impl Iterator<Item = KnownSourceRow<'_>> {
+    ) -> impl Iterator<Item = KnownSourceRow<'a>> {
         let removal = self
+            .protection
             .known_sources
             .removal(source, now)
             .map(KnownSourceRow::Removal);
-        removal
-            .into_iter()
-            .chain(self.known_sources.of(source, now).map(KnownSourceRow::Pair))
+        removal.into_iter().chain(
+            self.protection
+                .known_sources
+                .of(source, now)
+                .map(KnownSourceRow::Pair),
+        )
     }
 
-    fn known_source_matches(&self, row: &KnownSourceRow<'_>, text: &TextFilter) -> bool {
+    fn known_source_matches(self, row: &KnownSourceRow<'_>, text: &TextFilter) -> bool {
         let system_fits = |system| {
-            let endpoint = self.endpoints.of(system);
+            let endpoint = self.protection.endpoints.of(system);
             text.matches_address(system)
                 || endpoint.is_some_and(|endpoint| {
                     text.matches_text(&endpoint.name) || text.matches_text(&endpoint.customer_label)

@@ -9,9 +9,10 @@ use log_format::time::Timestamp;
 
 use super::denylist::{AllowedRow, Denied, DenylistView, Reason, denied_row};
 use super::search::{ListSearch, page_of};
+use super::state::ProtectionViews;
 use crate::address::{NeverBlocked, special_meaning_within};
 use crate::decide::{DeniedBy, precedence};
-use crate::read::{Found, Page, ReadModels, SortOrder, TextFilter};
+use crate::read::{Found, Page, SortOrder, TextFilter};
 
 /// A list entry. Borrowed from the view, so that a query copies nothing large.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -289,16 +290,16 @@ impl Denied {
     }
 }
 
-impl ReadModels {
+impl ProtectionViews<'_> {
     /// Why an address of a network is never blocked, if there is one.
-    pub fn never_blocked_within(&self, network: &IpNet) -> Option<NeverBlocked> {
+    pub fn never_blocked_within(self, network: &IpNet) -> Option<NeverBlocked> {
         special_meaning_within(network)
             .or_else(|| self.hosts.host_within(network).map(NeverBlocked::Host))
     }
 
     /// Whether an address would be blocked once these networks are denied, or no longer allowed.
     pub fn would_drop(
-        &self,
+        self,
         address: IpAddr,
         list: AddressList,
         networks: &[IpNet],

@@ -21,4 +21,6 @@ pub(super) mod search;
 pub(super) mod sentence;
 pub(super) mod settings;
 pub(super) mod stale_devices;
+pub(super) mod state;
 pub(super) mod summary;
+pub(super) mod user_agent;

@@ -15,7 +15,7 @@ use super::denylist::{AllowedRow, Denied, DenylistCounts, DenylistRow, DenylistV
 use super::denylist::{block_row, denied_row, scope_of};
 use super::newest::Newest;
 use crate::block_table::Block;
-use crate::networks::Listed as _;
+use crate::network_list::Listed as _;
 use crate::read::{Found, Page};
 
 /// A time before every end, with which a lookup also returns the entries that have ended.

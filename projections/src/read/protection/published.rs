@@ -4,13 +4,13 @@ use log_format::event::{Evidence, Sanction};
 use log_format::time::Timestamp;
 
 use super::denylist::{DenylistRow, Reason};
+use super::state::ProtectionViews;
 use crate::feeds::FeedEntries;
-use crate::read::ReadModels;
 
-impl ReadModels {
+impl ProtectionViews<'_> {
     /// Addresses that others may safely block, too. It leaves out unproven attacks, administrators'
     /// own denials, the cluster's servers, and networks with any allowed address.
-    pub fn proven_attackers(&self, now: Timestamp) -> FeedEntries {
+    pub fn proven_attackers(self, now: Timestamp) -> FeedEntries {
         let is_proven = |row: &DenylistRow<'_>| match row.reason {
             Reason::Attack(reason) => {
                 Evidence::Proven <= reason.evidence && Sanction::Block <= row.sanction
@@ -27,7 +27,11 @@ impl ReadModels {
                 || allowed.within(network, now).next().is_some();
             !is_allowed
                 && self.never_blocked_within(network).is_none()
-                && self.compute.server_sending_from(network.addr()).is_none()
+                && self
+                    .protection
+                    .networks()
+                    .server_sending_from(network.addr())
+                    .is_none()
         }))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use log_format::event::{
-    Actor, EnforcementMode, Evidence, GeoPolicy, NoteKind, Rule, Sanction, Scope, Text,
+    EnforcementMode, Evidence, GeoPolicy, NoteKind, Rule, Sanction, Scope, Text,
 };
 use log_format::time::Timestamp;
 
@@ -18,6 +18,7 @@ use crate::decide::{Exclusion, SYSTEM, Verdict};
 use crate::incidents::is_unblocked_guessing;
 use crate::moment::moment;
 use crate::read::counted;
+use crate::wording::{actor_phrase, quoted};
 
 impl Explanation<'_> {
     /// The explanation as text.
@@ -396,7 +397,8 @@ impl Explanation<'_> {
             (None, Some(last))
                 if self
                     .views
-                    .compute
+                    .protection
+                    .networks()
                     .is_outgoing_attack(self.address, last.victim) =>
             {
                 format!(
@@ -501,16 +503,6 @@ pub(in crate::read) fn times_phrase(count: u32) -> String {
     }
 }
 
-pub(in crate::read) fn actor_phrase(actor: &Actor) -> String {
-    match actor {
-        Actor::System => "the cluster itself".to_owned(),
-        Actor::Administrator(name) if name.as_bytes().contains(&b'@') => {
-            format!("user {}", quoted(name))
-        }
-        Actor::Administrator(name) => format!("administrator {}", quoted(name)),
-    }
-}
-
 /// A note in parentheses, if there is one.
 pub(in crate::read) fn note_in_parentheses(note: &Text) -> String {
     if note.is_empty() {
@@ -518,10 +510,6 @@ pub(in crate::read) fn note_in_parentheses(note: &Text) -> String {
     } else {
         format!(" ({})", quoted(note))
     }
-}
-
-pub(in crate::read) fn quoted(text: &Text) -> String {
-    format!("\"{}\"", text.visible().replace('"', "'"))
 }
 
 #[cfg(test)]

@@ -9,8 +9,8 @@ use log_format::event::{NoteKind, Text, Topic};
 use log_format::time::Timestamp;
 
 use super::notes::NoteRow;
+use super::state::ProtectionViews;
 use crate::decide::SYSTEM;
-use crate::read::ReadModels;
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// How long a mail waits for further devices, since those of one office are noted together.
@@ -33,10 +33,10 @@ pub struct StaleDevice<'a> {
     pub at: Timestamp,
 }
 
-impl ReadModels {
+impl<'a> ProtectionViews<'a> {
     /// The stale devices of the last day at a customer's systems, each with its last note, newest
     /// first.
-    pub fn stale_devices(&self, customer: &str, now: Timestamp) -> Vec<StaleDevice<'_>> {
+    pub fn stale_devices(self, customer: &str, now: Timestamp) -> Vec<StaleDevice<'a>> {
         let mut seen = BTreeSet::new();
         let newest = self.stale_notes(now.before(DAY), now).filter(|row| {
             seen.insert((
@@ -52,7 +52,7 @@ impl ReadModels {
     }
 
     /// The mails about stale devices that are due.
-    pub fn stale_devices_due(&self, now: Timestamp) -> Vec<Topic> {
+    pub fn stale_devices_due(self, now: Timestamp) -> Vec<Topic> {
         let since =
             |customer: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(customer));
         let devices = self.first_devices_of_day(start_of_day(now), now.before(MAIL_DELAY));
@@ -68,7 +68,7 @@ impl ReadModels {
         topics
             .filter(|topic| {
                 self.mail
-                    .addressees_of_stale_devices(&self.accounts, topic, now)
+                    .addressees_of_stale_devices(self.protection.accounts, topic, now)
                     .is_some()
             })
             .collect()
@@ -77,10 +77,10 @@ impl ReadModels {
     /// The devices whose account's first note of the day (UTC) falls between two times. The day is
     /// that of the first time. So no account is in two mails of one day.
     pub(crate) fn first_devices_of_day(
-        &self,
+        self,
         since: Timestamp,
         until: Timestamp,
-    ) -> impl Iterator<Item = StaleDevice<'_>> {
+    ) -> impl Iterator<Item = StaleDevice<'a>> {
         let day = start_of_day(since);
         // The notes come newest first, so each account's oldest note is the one that is kept.
         let mut first = BTreeMap::new();
@@ -93,10 +93,10 @@ impl ReadModels {
         first
             .into_values()
             .filter(move |row| since <= row.at)
-            .filter_map(|row| self.device_of(row))
+            .filter_map(move |row| self.device_of(row))
     }
 
-    fn stale_notes(&self, since: Timestamp, until: Timestamp) -> impl Iterator<Item = &NoteRow> {
+    fn stale_notes(self, since: Timestamp, until: Timestamp) -> impl Iterator<Item = &'a NoteRow> {
         let notes = self
             .notes
             .newest_first(until)
@@ -105,10 +105,11 @@ impl ReadModels {
     }
 
     /// The device that a note reports; `None` if the note predates the system's current owner.
-    fn device_of<'a>(&'a self, row: &'a NoteRow) -> Option<StaleDevice<'a>> {
+    fn device_of(self, row: &'a NoteRow) -> Option<StaleDevice<'a>> {
         let noted = &row.noted;
         let at = row.at;
         let (customer, since) = self
+            .protection
             .owners()
             .owner_and_since(noted.victim)
             .unwrap_or((SYSTEM, Timestamp::ZERO));

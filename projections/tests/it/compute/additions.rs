@@ -49,7 +49,7 @@ impl Cluster {
         let now = self.world.now;
         let answer = Readiness::of(
             Hosting::new(views, now),
-            &ClusterView::from_log(views),
+            &ClusterView::from_log(&views.hosts, views.applied()),
             |_| true,
         );
         let mut lines = BTreeMap::new();

@@ -70,7 +70,7 @@ impl Cluster {
     /// The names of the servers at which a host drops the packets of `hacked`. They are dropped
     /// nowhere else.
     fn closed_servers(&self, host: HostId) -> Vec<&str> {
-        let plan = desired_plan(&self.world.model, host, self.world.now);
+        let plan = desired_plan(&self.world.model.protection(), host, self.world.now);
         assert!(
             plan.blocked.is_empty() && plan.port_blocks.is_empty() && plan.denied.is_empty(),
             "{plan:?}"

@@ -13,7 +13,7 @@ impl Cluster {
         let now = self.world.now;
         let gaps = Readiness::of(
             Hosting::new(views, now),
-            &ClusterView::from_log(views),
+            &ClusterView::from_log(&views.hosts, views.applied()),
             |_| true,
         )
         .gaps;
@@ -85,7 +85,7 @@ fn a_failover_is_judged_by_the_memory_in_use() {
         let views = &cluster.world.views;
         let hosting = Hosting::new(views, cluster.world.now);
         let gaps =
-            Readiness::with_memory_in_use(hosting, &ClusterView::from_log(views), &memory, |_| {
+            Readiness::with_memory_in_use(hosting, &ClusterView::from_log(&views.hosts, views.applied()), &memory, |_| {
                 true
             })
             .gaps;

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use FailoverMode::{Automatic, Manual};
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant, Running};
+use projections::plan::effects::Effect;
 use projections::plan::leases::HostContext;
-use projections::plan::reconciler::{Effect, Reconciler};
+use projections::plan::reconciler::Reconciler;
 
 use super::*;
 
@@ -43,7 +44,7 @@ impl Process {
 
     fn host_context<'a>(&self, cluster: &'a Cluster) -> HostContext<'a> {
         HostContext {
-            compute: cluster.state(),
+            failover: cluster.state().failover(),
             lease_seconds: self.lease_seconds,
             now: self.now,
         }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use engine_protocol::HookResult;
 use projections::plan::routing::claims;
-use projections::plan::servers::run_config;
+use projections::plan::run_config::run_config;
 use projections::readiness::GapKind;
 
 use super::*;

@@ -244,7 +244,7 @@ fn a_server_is_safe_from_its_host_and_still_needs_a_backup() {
     let now = cluster.world.now;
     let gaps = Readiness::of(
         Hosting::new(views, now),
-        &ClusterView::from_log(views),
+        &ClusterView::from_log(&views.hosts, views.applied()),
         |_| true,
     )
     .gaps;

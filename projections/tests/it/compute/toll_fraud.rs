@@ -2,7 +2,7 @@
 
 use projections::decide::{HomeSource, TollGap};
 use projections::plan::manifests::Manifests;
-use projections::plan::servers::run_config;
+use projections::plan::run_config::run_config;
 
 use super::*;
 

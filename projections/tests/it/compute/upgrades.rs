@@ -596,7 +596,7 @@ fn settled_readiness(cluster: &mut Cluster) -> (Vec<GapKind>, Vec<&'static str>)
     }
     let views = &cluster.world.views;
     let hosting = Hosting::new(views, cluster.world.now);
-    let gaps = Readiness::of(hosting, &ClusterView::from_log(views), |_| true).gaps;
+    let gaps = Readiness::of(hosting, &ClusterView::from_log(&views.hosts, views.applied()), |_| true).gaps;
     let reasons = servers_fenced_by_majority(hosting, |_| true)
         .into_keys()
         .map(|reason| reason.name);

@@ -306,12 +306,12 @@ impl Engine {
         }
         let is_lost = |point: &&RecoveryPoint| {
             point.place == server.place
-                && compute.repository_of(point).is_none()
+                && compute.copies().repository_of(point).is_none()
                 && self.disk.snapshot(pool, server.id, point.id).is_err()
         };
         let points = Vec::from_iter(
             compute
-                .points_of(server.id)
+                .inventory().points_of(server.id)
                 .iter()
                 .filter(is_lost)
                 .map(|point| point.id),

@@ -251,10 +251,10 @@ impl World {
     /// The result of a step that leaves the cluster; `None`: it has to wait.
     fn run_remote_step(&mut self, host: HostId, task: TaskId) -> Result<Option<Output>, Problem> {
         let compute = self.source.state_at(host);
-        let step = compute.task(task).and_then(|task| {
+        let step = compute.inventory().task(task).and_then(|task| {
             remote_step(
                 Manifests {
-                    compute,
+                    servers: compute.servers(),
                     cluster: CLUSTER,
                 },
                 task,

@@ -81,7 +81,7 @@ impl AddressReporter {
             self.host
                 .views()
                 .compute
-                .networks()
+                .networks().all()
                 .map(|network| network.gateway),
         );
         Ok(untunnelled

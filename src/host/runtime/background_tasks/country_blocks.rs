@@ -142,7 +142,7 @@ impl Lookup {
         let views = self.host.views();
         let chosen = views
             .compute
-            .customer_lists()
+            .customers().customer_lists()
             .map(|(_, lists)| &lists.geo)
             .filter(|geo| geo.is_on);
         chosen

@@ -33,14 +33,14 @@ impl EarlierChoices {
     fn is_done(&self) -> bool {
         let views = self.host.views();
         Feature::ChosenSettings.is_enabled_at(views.level())
-            && !views.compute.lacks_earlier_choices()
+            && !views.compute.copies().lacks_earlier_choices()
     }
 
     fn is_due(&self) -> bool {
         let is_leader = self.host.is_leader();
         let views = self.host.views();
         // A cluster's first defaults may leave nothing to find.
-        is_leader && views.compute.defaults().is_some() && views.compute.lacks_earlier_choices()
+        is_leader && views.compute.copies().defaults().is_some() && views.compute.copies().lacks_earlier_choices()
     }
 
     async fn submit_choices(&self) -> anyhow::Result<()> {

@@ -96,7 +96,7 @@ impl BackgroundTask for SensorPolicy {
             let views = self.host.views();
             self.known_sources
                 .poll(&views, &self.firewall_handle, self.host.clocks.now());
-            if self.servers.revision != views.compute.revision() {
+            if self.servers.revision != views.compute.inventory().revision() {
                 let hosts: Vec<IpAddr> = views
                     .hosts
                     .rows()
@@ -106,7 +106,7 @@ impl BackgroundTask for SensorPolicy {
             }
             let now = self.host.clocks.now();
             let passes_key = (
-                views.compute.revision(),
+                views.compute.inventory().revision(),
                 now.monotonic.as_secs() / PASSES_INTERVAL.as_secs(),
             );
             if self.passes.1 != passes_key {

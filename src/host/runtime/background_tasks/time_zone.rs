@@ -37,7 +37,7 @@ impl DefaultTimeZone {
             read_at: Some(views.applied()),
             ..Caller::SYSTEM
         };
-        views.compute.can_set_time_zone_safely().then(|| {
+        views.compute.copies().can_set_time_zone_safely().then(|| {
             (
                 caller,
                 CommandBody::mail(NotificationsSet { after, before }),

@@ -15,8 +15,8 @@ use log_format::event::{
 };
 use log_format::ids::ServerId;
 use projections::decide::{Report, Server};
+use projections::plan::actions::{Action, ActionKey, PlannedAction};
 use projections::plan::resets;
-use projections::plan::servers::{Action, ActionKey, PlannedAction};
 use tokio::time::sleep;
 
 use super::host::EngineHost;
@@ -130,7 +130,7 @@ fn adapt_to_cluster_level(engines: &EngineHost, mut report: Report) -> Report {
         result: result @ Ok(Output::Reached),
         ..
     } = &mut report
-        && !engines.host.views().compute.all_hosts_know_phone_route()
+        && !engines.host.views().compute.inventory().all_hosts_know_phone_route()
     {
         *result = Ok(Output::TestBooted(true));
     }
@@ -149,9 +149,9 @@ async fn add_measured_size(engines: &EngineHost, mut report: Report) -> Report {
         let size_request = {
             let compute = &engines.host.views().compute;
             compute
-                .task(*task)
+                .inventory().task(*task)
                 .filter(|task| task.step() == Some(*step))
-                .and_then(|task| compute.measurement_for(task))
+                .and_then(|task| compute.customers().measurement_for(task))
         };
         let Some(size_request) = size_request else {
             return report;
@@ -206,7 +206,7 @@ async fn await_idle(engines: &EngineHost, server: ServerId) {
 fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls {
     let (addresses, is_telephone_system) = {
         let compute = &engines.host.views().compute;
-        let Some(server) = compute.server(id) else {
+        let Some(server) = compute.inventory().server(id) else {
             return Calls::None;
         };
         let addresses: Vec<IpAddr> = server
@@ -214,7 +214,7 @@ fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls 
             .addresses()
             .map(|address| address.address)
             .collect();
-        (addresses, compute.required_check(server).is_some())
+        (addresses, compute.inventory().required_check(server).is_some())
     };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
     match (summary.calls, summary.served) {
@@ -264,7 +264,7 @@ async fn add_secrets(
         .host
         .views()
         .compute
-        .task(*task)
+        .inventory().task(*task)
         .and_then(|task| task.setup.clone());
     if let Some(sealed) = sealed_setup {
         let unreadable = |_| {
@@ -333,7 +333,7 @@ async fn send_engine_request(
             host: engines.local_host_id(),
             pool: pool.clone(),
         };
-        let is_shared = engines.host.views().compute.is_shared(&pool_ref);
+        let is_shared = engines.host.views().compute.inventory().is_shared(&pool_ref);
         let pool = if is_shared {
             image_pool(pool, epoch_token.server)
         } else {
@@ -420,8 +420,8 @@ async fn check_for_lost_snapshots(
     let is_local = {
         let compute = &engines.host.views().compute;
         compute
-            .server(server)
-            .is_some_and(|server| !compute.is_shared(&server.place))
+            .inventory().server(server)
+            .is_some_and(|server| !compute.inventory().is_shared(&server.place))
     };
     if is_local && engines.host.leader().is_some() {
         drop(
@@ -474,7 +474,7 @@ fn is_problem_already_recorded(
         return false;
     };
     let views = engines.host.views();
-    views.compute.server(server).is_some_and(
+    views.compute.inventory().server(server).is_some_and(
         |server| matches!(&server.condition.0, Condition::Failed(known) if known == problem),
     )
 }

@@ -59,7 +59,7 @@ impl AloneTask {
         let local_host = self.engines.local_host_id();
         let heard_hosts = self.engines.hosts_heard_within(MAX_PING_AGE).0;
         let compute = &self.engines.host.views().compute;
-        compute.host(local_host)?;
+        compute.inventory().host(local_host)?;
         let is_settled = |startable: &&Startable| {
             alone::ran_alone_report(compute, local_host, startable).is_none()
         };
@@ -72,7 +72,7 @@ impl AloneTask {
         if self
             .sent
             .as_ref()
-            .is_some_and(|(revision, _)| *revision == compute.revision())
+            .is_some_and(|(revision, _)| *revision == compute.inventory().revision())
         {
             return Some((
                 AloneRequest::Prepare {
@@ -109,7 +109,7 @@ impl AloneTask {
         // If too many servers have changed, store an impossible revision, so that the next round
         // sends the rest.
         let revision = if changed.len() <= MAX_CHANGED_PER_REQUEST {
-            compute.revision()
+            compute.inventory().revision()
         } else {
             u64::MAX
         };

@@ -102,7 +102,7 @@ impl BackgroundTask for CapabilityReportTask {
                 .host
                 .views()
                 .compute
-                .host(self.engines.local_host_id())
+                .inventory().host(self.engines.local_host_id())
                 .is_some()
         {
             let reported = self.engines.report_capabilities(None).await;
@@ -133,7 +133,7 @@ impl BackgroundTask for LeaseTask {
         let problem = self.0.reconcile(|reconciler, context, _| {
             let has_servers = context
                 .compute
-                .servers()
+                .inventory().servers()
                 .any(|server| server.place.host == local_host);
             if !has_servers {
                 return None;
@@ -169,12 +169,12 @@ impl BackgroundTask for ScheduleTask {
         let (revision, may_be_due) = {
             let compute = &self.engines.host.views().compute;
             // Most entries of the log are about attacks, and need no poll.
-            if compute.revision() == self.last_poll.0
+            if compute.inventory().revision() == self.last_poll.0
                 && now.monotonic < self.last_poll.1 + second / 2
             {
                 return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(second / 2));
             }
-            (compute.revision(), compute.may_be_due(now.wall))
+            (compute.inventory().revision(), compute.tasks().may_be_due(now.wall))
         };
         self.last_poll = (revision, now.monotonic);
         if !may_be_due {

@@ -25,7 +25,7 @@ impl BackgroundTask for BridgeTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let network_count =
-            u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
+            u32::try_from(self.0.host.views().compute.networks().all().count()).unwrap_or(u32::MAX);
         let next = Next::After(BRIDGE_CHECK_INTERVAL + EXTRA_INTERVAL_PER_NETWORK * network_count);
         self.0.report_bridge_states().await.map_or_else(
             |problem| BackgroundTaskOutcome::failed(next, problem),
@@ -38,7 +38,7 @@ impl EngineHost {
     /// Checks this host's bridges and their uplinks, and reports what the log does not have yet.
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
         let mut networks_with_uplink = self.networks_with_uplink.lock().await;
-        let networks: Vec<ServerNetwork> = self.host.views().compute.networks().cloned().collect();
+        let networks: Vec<ServerNetwork> = self.host.views().compute.networks().all().cloned().collect();
         let is_witness = self.host.views().hosts.is_witness(self.local_host_id());
         if networks.is_empty() || is_witness || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
@@ -58,8 +58,8 @@ impl EngineHost {
         {
             let compute = &self.host.views().compute;
             unreported.retain(|(network, state)| {
-                compute.bridge_state(network, self.local_host_id()) != Some(*state)
-                    || compute.is_cluster_internal(network).is_none()
+                compute.networks().bridge_state(network, self.local_host_id()) != Some(*state)
+                    || compute.networks().is_cluster_internal(network).is_none()
             });
         }
         for batch in unreported.chunks(Compute::MAX_BRIDGES_REPORTED) {
@@ -76,7 +76,7 @@ impl EngineHost {
             };
             networks_with_uplink.extend(lacks_carrier.map(|_| network.name.clone()));
             let verdict = lock(&self.probe_verdicts).get(&network.name).copied();
-            let report = self.host.views().compute.uplink_report(
+            let report = self.host.views().compute.networks().uplink_report(
                 self.local_host_id(),
                 &network,
                 lacks_carrier,

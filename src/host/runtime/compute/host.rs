@@ -24,10 +24,9 @@ use log_format::event::{
     Transfer,
 };
 use log_format::ids::{HostId, ServerId, TaskId};
-use projections::decide::{
-    Caller, CommandBody, ComputeCommand, HOUSEKEEPING, ProbeVerdict, Rejection, Report,
-};
-use projections::plan::reconciler::{Effect, Reconciler};
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, ProbeVerdict, Rejection, Report};
+use projections::plan::effects::Effect;
+use projections::plan::reconciler::Reconciler;
 use projections::plan::servers;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -217,7 +216,7 @@ impl EngineHost {
             self.host
                 .views()
                 .compute
-                .networks()
+                .networks().all()
                 .map(|network| network.gateway),
         );
         let Ok(EngineResponse::Capacity(capacity)) =
@@ -229,7 +228,7 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .is_capacity_unrecorded(self.local_host_id(), &capacity);
+            .inventory().is_capacity_unrecorded(self.local_host_id(), &capacity);
         if has_changed {
             self.submit_report(Report::Capacity(capacity)).await
         } else {
@@ -242,7 +241,7 @@ impl EngineHost {
         capabilities: Option<HostCapabilities>,
     ) -> Result<(), String> {
         let lease_seconds = self.wanted_lease_seconds();
-        if self.host.views().compute.has_capabilities(
+        if self.host.views().compute.tasks().has_capabilities(
             self.local_host_id(),
             capabilities.as_ref(),
             lease_seconds,
@@ -252,7 +251,7 @@ impl EngineHost {
         // Start the leases first: once this report is in the log, other hosts rely on them.
         if capabilities.is_some()
             && lease_seconds > 0
-            && !self.host.views().compute.has_leases(self.local_host_id())
+            && !self.host.views().compute.inventory().has_leases(self.local_host_id())
         {
             let since = since_boot();
             let renewal =

@@ -25,7 +25,7 @@ impl EngineHost {
         report_progress: impl Fn(Progress),
     ) -> Result<(), Problem> {
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
-        let added = self.host.views().compute.image(id).cloned();
+        let added = self.host.views().compute.inventory().image(id).cloned();
         let AddedImage { image, places } =
             added.ok_or_else(|| missing("the image was removed".to_owned()))?;
         let mut sources = Vec::from_iter(

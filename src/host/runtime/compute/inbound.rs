@@ -16,7 +16,7 @@ impl EngineHost {
         let servers = Vec::from_iter(
             servers
                 .iter()
-                .filter_map(|reach| views.compute.server(reach.server)),
+                .filter_map(|reach| views.compute.inventory().server(reach.server)),
         );
         let sip_ports = [
             views.settings.current().sip_ports.as_slice(),

@@ -42,8 +42,8 @@ impl BackgroundTask for IsolationTask {
         let (revision, has_service) = {
             let compute = &host.views().compute;
             (
-                compute.revision(),
-                compute.capabilities_of(host.identity.host).is_ok(),
+                compute.inventory().revision(),
+                compute.inventory().capabilities_of(host.identity.host).is_ok(),
             )
         };
         let now = host.clocks.now().monotonic;
@@ -56,7 +56,7 @@ impl BackgroundTask for IsolationTask {
             }
             self.last_answer = Some((revision, now));
         }
-        if self.next_listing <= now || host.views().compute.is_unguarded(host.identity.host) {
+        if self.next_listing <= now || host.views().compute.networks().is_unguarded(host.identity.host) {
             self.next_listing = now + POLL_INTERVAL;
             if let Err(problem) = self.report_public_addresses(has_service).await {
                 let problem = format!("guests of other hosts may reach this one: {problem}");
@@ -80,7 +80,7 @@ impl IsolationTask {
     async fn isolate_and_report(&mut self) -> Result<(), String> {
         let isolation = self.wanted_isolation();
         let host = Arc::clone(&self.engines.host);
-        let is_unguarded = host.views().compute.is_unguarded(host.identity.host);
+        let is_unguarded = host.views().compute.networks().is_unguarded(host.identity.host);
         let guard = if is_unguarded {
             Guard::default()
         } else {
@@ -110,7 +110,7 @@ impl IsolationTask {
     /// guests use.
     async fn report_public_addresses(&self, has_service: bool) -> Result<(), String> {
         let host = &self.engines.host;
-        if !host.views().compute.needs_public_addresses() {
+        if !host.views().compute.networks().needs_public_addresses() {
             return Ok(());
         }
         let device_addresses = devices()
@@ -124,13 +124,13 @@ impl IsolationTask {
                 .into_iter()
                 .take(PublicAddressesFound::MAX),
         );
-        let is_recorded = host.views().compute.public_addresses(host.identity.host)
+        let is_recorded = host.views().compute.networks().public_addresses(host.identity.host)
             == Some(public_addresses.as_slice());
         let is_service_list_awaited = has_service
             && host
                 .views()
                 .compute
-                .awaits_services_in_use(host.identity.host);
+                .networks().awaits_services_in_use(host.identity.host);
         let in_use = if is_service_list_awaited {
             self.services_in_use().await?
         } else {
@@ -167,7 +167,7 @@ impl IsolationTask {
             .rows()
             .filter(|row| row.state != HostState::Removed);
         members
-            .filter_map(|row| views.compute.public_addresses(row.host))
+            .filter_map(|row| views.compute.networks().public_addresses(row.host))
             .flatten()
             .copied()
             .collect()
@@ -194,7 +194,7 @@ impl IsolationTask {
         let mut dropped = BTreeSet::new();
         for report in reports {
             let foreign = compute
-                .server(report.server)
+                .inventory().server(report.server)
                 .filter(|server| server.place.host != host.identity.host);
             let Some(server) = foreign else { continue };
             for packet in report.packets.iter().copied() {
@@ -248,7 +248,7 @@ impl IsolationTask {
         let now = self.engines.host.clocks.now().wall;
         let compute = &host.views().compute;
         let local_servers = compute
-            .servers()
+            .inventory().servers()
             .filter(|server| server.place.host == host.identity.host);
         let packets_of = |server: ServerId| {
             let reports = guard_reports
@@ -260,7 +260,7 @@ impl IsolationTask {
         };
         local_servers
             .map(|server| (server.id, packets_of(server.id)))
-            .filter(|(server, packets)| compute.is_filter_report_unrecorded(*server, packets, now))
+            .filter(|(server, packets)| compute.networks().is_filter_report_unrecorded(*server, packets, now))
             .take(Compute::MAX_FILTER_REPORTS)
             .collect()
     }

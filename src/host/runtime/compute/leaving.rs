@@ -30,12 +30,12 @@ impl EngineHost {
     pub(crate) async fn prepare_for_stop(&self) {
         let has_leased_servers = self.reconcile(|reconciler, context, _| {
             reconciler.stop();
-            let is_known = context.compute.host(self.local_host_id()).is_some();
+            let is_known = context.compute.inventory().host(self.local_host_id()).is_some();
             is_known
                 && context
                     .compute
-                    .servers()
-                    .any(|server| context.compute.is_leased(server))
+                    .inventory().servers()
+                    .any(|server| context.compute.failover().is_leased(server))
         });
         if !has_leased_servers {
             return;
@@ -43,9 +43,9 @@ impl EngineHost {
         let has_leases = self.reconcile(|_, context, _| {
             let mut local_servers = context
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| server.place.host == self.local_host_id());
-            local_servers.any(|server| server.is_on && context.compute.is_leased(server))
+            local_servers.any(|server| server.is_on && context.compute.failover().is_leased(server))
         });
         let is_answering =
             timeout(ENGINE_TIMEOUT, self.await_engine_service(has_leases)).await == Ok(true);
@@ -73,7 +73,7 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .leases_of(self.local_host_id())
+            .inventory().leases_of(self.local_host_id())
             .policy;
         let is_granted = self.reconcile(|reconciler, _, _| reconciler.leases.has_long_lease());
         match policy.absence {
@@ -133,7 +133,7 @@ impl EngineHost {
                 .host
                 .views()
                 .compute
-                .awaits_last_copies(self.local_host_id())
+                .copies().awaits_last_copies(self.local_host_id())
             {
                 return true;
             }

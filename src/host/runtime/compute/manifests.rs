@@ -60,7 +60,7 @@ impl ManifestTask {
         };
         for point in manifests
             .compute
-            .points_in_pools()
+            .copies().points_in_pools()
             .filter(|point| point.place.host == host)
         {
             unsent.extend(
@@ -100,15 +100,15 @@ impl BackgroundTask for ManifestTask {
         let (revision, (wanted, unsent)) = {
             let compute = &host.views().compute;
             // Another alert reports an engine service that does not answer.
-            if self.revision == Some(compute.revision())
-                || compute.capabilities_of(host.identity.host).is_err()
+            if self.revision == Some(compute.inventory().revision())
+                || compute.inventory().capabilities_of(host.identity.host).is_err()
             {
                 return BackgroundTaskOutcome::ok(next);
             }
             (
-                compute.revision(),
+                compute.inventory().revision(),
                 self.wanted_and_unsent(Manifests {
-                    compute,
+                    servers: compute.servers(),
                     cluster: host.identity.cluster,
                 }),
             )

@@ -12,7 +12,7 @@ use engine_protocol::{
 };
 use log_format::event::{Problem, ProblemCode, Step};
 use log_format::ids::HostId;
-use projections::plan::servers::LiveMove;
+use projections::plan::actions::LiveMove;
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::time::timeout;
 
@@ -152,7 +152,7 @@ impl EngineHost {
         let views = self.host.views();
         let mut moves = views
             .compute
-            .open_tasks()
+            .inventory().open_tasks()
             .filter(|task| task.step() == Some(Step::Migrate) && task.host() == to);
         let is_in_log = moves.any(|task| {
             task.server().map(|server| EpochToken {

@@ -36,7 +36,7 @@ impl BackgroundTask for LostSnapshotCheckTask {
             let views = self.0.host.views();
             views
                 .compute
-                .points_in_pools()
+                .copies().points_in_pools()
                 .filter(|point| point.place.host == local_host)
                 .map(|point| point.server)
                 .collect()
@@ -84,15 +84,15 @@ impl BackgroundTask for SnapshotSizeTask {
         }
         let next = {
             let compute = &self.engines.host.views().compute;
-            let is_due = self.completed_revision != Some(compute.revision());
+            let is_due = self.completed_revision != Some(compute.inventory().revision());
             let next = if is_due {
                 compute
-                    .unmeasured_points(self.engines.local_host_id())
+                    .copies().unmeasured_points(self.engines.local_host_id())
                     .find(|point| !self.attempted_at.contains_key(&point.id))
             } else {
                 None
             };
-            self.completed_revision = next.is_none().then(|| compute.revision());
+            self.completed_revision = next.is_none().then(|| compute.inventory().revision());
             next.map(|point| (point.server, point.place.pool.clone(), point.id))
         };
         let Some((server, pool, point)) = next else {
@@ -133,10 +133,10 @@ impl EngineHost {
         {
             let compute = &self.host.views().compute;
             let local_points = compute
-                .points_of(server)
+                .inventory().points_of(server)
                 .iter()
                 .filter(|point| point.place.host == self.local_host_id())
-                .filter(|point| compute.repository_of(point).is_none());
+                .filter(|point| compute.copies().repository_of(point).is_none());
             for point in local_points {
                 points_by_pool
                     .entry(point.place.pool.clone())

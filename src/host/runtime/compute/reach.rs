@@ -38,12 +38,12 @@ impl EngineHost {
     /// The server that a task moves; `None` if it is gone, or switched off.
     fn server_moved_by(&self, task: TaskId) -> Option<MovedServer> {
         let compute = &self.host.views().compute;
-        let task = compute.task(task)?;
+        let task = compute.inventory().task(task)?;
         let server = compute
-            .server(task.server()?)
+            .inventory().server(task.server()?)
             .filter(|server| server.is_on)?;
         let answered_unknown_sources = task.output_of(Step::CheckService) == Some(&Output::Reached);
-        let is_moved_by_hook = compute.is_moved_by_hook(server);
+        let is_moved_by_hook = compute.failover().is_moved_by_hook(server);
         let limit = if task.is_live() && !is_moved_by_hook {
             LIVE_MOVE_TIMEOUT
         } else {
@@ -56,7 +56,7 @@ impl EngineHost {
                 .addresses()
                 .map(|address| address.address)
                 .collect(),
-            check: health_probe_of(compute, server, compute.required_check(server)?)?,
+            check: health_probe_of(compute, server, compute.inventory().required_check(server)?)?,
             gateway: gateway_probe(compute, server),
             is_live: task.is_live(),
             arrival: Arrival::new(answered_unknown_sources, limit, is_moved_by_hook),
@@ -161,7 +161,7 @@ impl EngineHost {
         reached.retain(|id| {
             views
                 .compute
-                .task(*id)
+                .inventory().task(*id)
                 .is_some_and(|task| task.end.is_none())
         });
         if reply == HealthCheckResult::Answered {
@@ -186,7 +186,7 @@ impl EngineHost {
             let views = self.host.views();
             views
                 .compute
-                .task(task)
+                .inventory().task(task)
                 .and_then(|task| task.result_of(Step::RunCommand))
                 .map(|done| done.at)
         };

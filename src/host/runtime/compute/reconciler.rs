@@ -9,9 +9,10 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use engines::since_boot;
 use log_format::event::ProblemCode;
 use log_format::ids::{LogIndex, ServerId};
+use projections::plan::actions::ActionKey;
+use projections::plan::effects::Effect;
 use projections::plan::leases::HostContext;
-use projections::plan::reconciler::{Effect, Reconciler};
-use projections::plan::servers::ActionKey;
+use projections::plan::reconciler::Reconciler;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -42,7 +43,7 @@ impl EngineHost {
         let result = call(
             reconciler,
             HostContext {
-                compute: &self.host.views().compute,
+                failover: self.host.views().compute.failover(),
                 lease_seconds,
                 now: since_boot(),
             },

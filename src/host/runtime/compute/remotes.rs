@@ -59,11 +59,11 @@ impl EngineHost {
         let step = {
             let compute = &self.host.views().compute;
             let manifests = Manifests {
-                compute,
+                servers: compute.servers(),
                 cluster: self.host.identity.cluster,
             };
             compute
-                .task(task)
+                .inventory().task(task)
                 .and_then(|task| remote_step(manifests, task))
         };
         match step.ok_or_else(|| {

@@ -79,7 +79,7 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .repository(dataset)
+            .copies().repository(dataset)
             .map(|state| state.repository.clone());
         let no_repository = || {
             Problem::new(
@@ -149,7 +149,7 @@ impl EngineHost {
         } = findings.clone();
         let (is_open, keeps_expired) = {
             let compute = &self.host.views().compute;
-            let state = compute.repository(&dataset);
+            let state = compute.copies().repository(&dataset);
             (
                 state.is_some_and(|state| state.is_open),
                 state.is_some_and(|state| state.keeps_all() && !state.expired.is_empty()),
@@ -179,8 +179,8 @@ impl EngineHost {
         let in_log: BTreeSet<_> = {
             let compute = &self.host.views().compute;
             let in_repository = compute
-                .points()
-                .filter(|point| compute.repository_of(point) == Some(&dataset));
+                .inventory().points()
+                .filter(|point| compute.copies().repository_of(point) == Some(&dataset));
             in_repository.map(|point| point.id).collect()
         };
         let found = {

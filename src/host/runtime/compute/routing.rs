@@ -77,13 +77,13 @@ impl RoutingTask {
             .address_of(local_host)
             .map(|address| (local_host, address.ip()));
         let views = host.views();
-        views.compute.capabilities_of(local_host).ok()?;
+        views.compute.inventory().capabilities_of(local_host).ok()?;
         let recent_answer = self
             .last_answer
             .as_ref()
             .filter(|(last, at)| last.is_empty() || now.monotonic < *at + self.poll_interval());
         // Stores the current revision. Nothing is due if it is unchanged and the answer is recent.
-        if std::mem::replace(&mut self.revision, views.compute.revision()) == self.revision
+        if std::mem::replace(&mut self.revision, views.compute.inventory().revision()) == self.revision
             && recent_answer.is_some()
         {
             return None;
@@ -132,13 +132,13 @@ impl RoutingTask {
     ) -> Vec<HostId> {
         let responsive_peers = silent
             .iter()
-            .filter(|peer| !compute.is_away(**peer) && compute.capabilities_of(**peer).is_ok());
+            .filter(|peer| !compute.inventory().is_away(**peer) && compute.inventory().capabilities_of(**peer).is_ok());
         self.silent_since = responsive_peers
             .map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now)))
             .collect();
         let is_recorded = |peer| {
             compute
-                .fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer))
+                .inventory().fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer))
                 .is_some()
         };
         let lasting = self

@@ -41,7 +41,7 @@ impl SipReportTask {
         let views = self.engines.host.views();
         views
             .compute
-            .servers()
+            .inventory().servers()
             .any(|server| server.place.host == self.engines.local_host_id())
     }
 
@@ -70,7 +70,7 @@ impl SipReportTask {
         };
         let addresses: Vec<IpAddr> = {
             let views = self.engines.host.views();
-            let Some(server) = views.compute.server(server_id) else {
+            let Some(server) = views.compute.inventory().server(server_id) else {
                 return;
             };
             server

@@ -70,9 +70,9 @@ impl EngineHost {
         let standbys = {
             let compute = &self.host.views().compute;
             let points = compute
-                .server(id)
+                .inventory().server(id)
                 .into_iter()
-                .flat_map(|server| compute.replicas(server));
+                .flat_map(|server| compute.inventory().replicas(server));
             BTreeSet::from_iter(points.map(|point| point.place.host))
         };
         let answers = join_all(

@@ -68,7 +68,7 @@ impl EngineHost {
         due.retain(|id| {
             views
                 .compute
-                .task(*id)
+                .inventory().task(*id)
                 .is_some_and(|task| task.end.is_none())
         });
         due.insert(task);
@@ -76,8 +76,8 @@ impl EngineHost {
 
     fn update_from_log(&self, task: TaskId) -> Result<Update, Problem> {
         let compute = &self.host.views().compute;
-        let found = compute.task(task).and_then(|task| {
-            let server = compute.server(task.server()?)?;
+        let found = compute.inventory().task(task).and_then(|task| {
+            let server = compute.inventory().server(task.server()?)?;
             Some(Update {
                 server: server.id,
                 addresses: server
@@ -86,10 +86,10 @@ impl EngineHost {
                     .map(|address| address.address)
                     .collect(),
                 probe: compute
-                    .required_check(server)
+                    .inventory().required_check(server)
                     .and_then(|check| health_probe_of(compute, server, check)),
                 boot_limit: server.boot_limit(),
-                command: compute.update_command_of(task)?.clone(),
+                command: compute.tasks().update_command_of(task)?.clone(),
                 run: task.command_run().cloned(),
             })
         });
@@ -150,7 +150,7 @@ impl EngineHost {
             before,
             silent_at,
         });
-        let cluster_knows_unchanged = self.host.views().compute.knows_unchanged_updates();
+        let cluster_knows_unchanged = self.host.views().compute.tasks().knows_unchanged_updates();
         Ok(if has_changed_nothing && cluster_knows_unchanged {
             Output::Unchanged(run)
         } else {

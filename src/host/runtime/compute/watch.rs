@@ -73,14 +73,14 @@ impl WatchTask {
         let unheard = self.engines.hosts_heard_within(SUSPECT_AFTER).1;
         let now = since_boot();
         let compute = &self.engines.host.views().compute;
-        compute.host(self.engines.local_host_id())?;
+        compute.inventory().host(self.engines.local_host_id())?;
         let (last_orders, sent_at, _) = &self.last_sent;
         let is_busy = last_orders
             .watched
             .iter()
             .any(|server| server.mode != WatchMode::Replace);
         let is_due = is_busy || *sent_at + QUIET_INTERVAL <= now;
-        let inputs = (compute.revision(), unheard);
+        let inputs = (compute.inventory().revision(), unheard);
         (is_due || inputs != self.last_inputs).then_some(())?;
         let orders = self.watch.orders(compute, &inputs.1, now);
         self.last_inputs = inputs;
@@ -130,7 +130,7 @@ impl WatchTask {
     /// The cluster's fence key; `None` if it has none yet. The first key that a host proposes is
     /// used.
     async fn key(&mut self) -> Result<Option<FenceKey>, String> {
-        let sealed = self.engines.host.views().compute.fence_key().cloned();
+        let sealed = self.engines.host.views().compute.failover().fence_key().cloned();
         let secrets = &self.engines.secrets;
         match sealed {
             _ if self.key.is_some() => {}

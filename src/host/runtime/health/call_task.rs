@@ -96,7 +96,7 @@ impl BackgroundTask for CallTask {
             .has_leader_since
             .is_some_and(|since| since + CATCH_UP_TIME <= now)
             && cluster.applied == cluster.commit;
-        let revision = Some(self.host.views().compute.revision());
+        let revision = Some(self.host.views().compute.inventory().revision());
         let must_expire =
             is_caught_up && std::mem::replace(&mut self.pruned_revision, revision) != revision;
         let host = Arc::clone(&self.host);
@@ -182,7 +182,7 @@ impl CallTask {
         let now = self.host.clocks.now().wall;
         let local_servers = views
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| server.place.host == self.host.identity.host);
         let named_systems = views
             .endpoints
@@ -275,7 +275,7 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
     let narrowest = containing.max_by_key(ipnet::IpNet::prefix_len)?;
     views
         .compute
-        .servers_with_address()
+        .inventory().servers_with_address()
         .all(|(server_address, _)| server_address != address)
         .then_some(RecordedSystem::Named(narrowest))
 }
@@ -285,7 +285,7 @@ fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
     if let Some(id) = ServerId::parse(&folder.system) {
         return views
             .compute
-            .retention_in_folder(id, &folder.customer)
+            .customers().retention_in_folder(id, &folder.customer)
             .unwrap_or_default();
     }
     let network = folder.system.replace('_', "/").parse().ok();
@@ -315,7 +315,7 @@ fn prune_store(host: &HostHandle, sensors: &SensorState, must_expire: bool) -> i
                     .map(|folder| (folder.clone(), retention_of(&views, folder))),
             );
         }
-        (views.compute.call_store_bytes(), due)
+        (views.compute.customers().call_store_bytes(), due)
     };
     // Unlike `next`, `reduce` goes through all folders, so one error does not stop the others.
     let first_error = folders

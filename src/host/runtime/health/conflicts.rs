@@ -67,15 +67,15 @@ impl BackgroundTask for ConflictTask {
 /// The addresses of a host's running servers on networks that other machines share, each with its
 /// network.
 fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String> {
-    let running = compute.servers().filter(|server| {
-        server.place.host == host && compute.state_of(server) == ServerPhase::Running
+    let running = compute.inventory().servers().filter(|server| {
+        server.place.host == host && compute.inventory().state_of(server) == ServerPhase::Running
     });
     running
         .flat_map(|server| server.profile.addresses())
         .filter(|assigned| {
             compute
-                .network(&assigned.network)
-                .is_some_and(|network| compute.needs_address_probe(network))
+                .networks().network(&assigned.network)
+                .is_some_and(|network| compute.networks().needs_address_probe(network))
         })
         .map(|assigned| (assigned.address, assigned.network.clone()))
         .collect()

@@ -162,13 +162,13 @@ impl BackgroundTask for ServiceMonitor {
         let (revision, has_engines, log_since) = {
             let compute = &host.views().compute;
             let local_servers = compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| server.place.host == local_host);
             let log_since =
                 BTreeMap::from_iter(local_servers.map(|server| (server.id, server.condition.1)));
             (
-                compute.revision(),
-                compute.host(local_host).is_some(),
+                compute.inventory().revision(),
+                compute.inventory().host(local_host).is_some(),
                 log_since,
             )
         };
@@ -278,7 +278,7 @@ impl ServiceMonitor {
         self.collect_check_replies(&mut poll);
         self.servers.retain(|id, _| log_since.contains_key(id));
         for (id, log_since) in log_since {
-            let Some(server) = compute.server(*id) else {
+            let Some(server) = compute.inventory().server(*id) else {
                 continue;
             };
             self.poll_server(
@@ -373,8 +373,8 @@ impl ServiceMonitor {
             watched.has_been_observed = true;
             return;
         }
-        let check = compute.required_check(server);
-        let is_in_service = liveness.is_some() && compute.state_of(server) == ServerPhase::Running;
+        let check = compute.inventory().required_check(server);
+        let is_in_service = liveness.is_some() && compute.inventory().state_of(server) == ServerPhase::Running;
         if watched.check != check || !is_in_service {
             watched.watch.reset_checks();
             watched.check.clone_from(&check);
@@ -431,7 +431,7 @@ impl ServiceMonitor {
             .map(|liveness| liveness.gauges)
             .unwrap_or_default();
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
-        let must_restart = is_stuck && compute.may_restart_when_silent(server, now.wall);
+        let must_restart = is_stuck && compute.servers().may_restart_when_silent(server, now.wall);
         if must_restart {
             poll.reports.push(Report::Silent {
                 server: server.id,
@@ -468,7 +468,7 @@ impl ServiceMonitor {
         poll.reports
             .extend(self.track_service(blocks, sample, run_time, condition));
         let phones_back = phones_back.unwrap_or_default();
-        let task_to_update = compute.task_with_outdated_phone_count(server, &phones_back, now.wall);
+        let task_to_update = compute.servers().task_with_outdated_phone_count(server, &phones_back, now.wall);
         poll.reports
             .extend(task_to_update.map(|task| Report::PhonesBack {
                 task: task.id,
@@ -526,7 +526,7 @@ impl ServiceMonitor {
             (_, None) => ServiceSample::Unclear,
         };
         watched.uptime.record_sample(service_sample, log_now);
-        let outages = compute.outages();
+        let outages = compute.servers().outages();
         let has_open_outage = outages.open_of(server.id).is_some();
         let last_end = outages.last_end(server.id);
         let is_running = condition == Some(ServerCondition::Running);
@@ -616,8 +616,8 @@ impl ServiceMonitor {
             && (watched.has_restarted || !has_arrived_by_live_move(compute, server.id, now.wall));
         if has_started_recently {
             let last_outage = compute
-                .last_interruption(server, now.wall)
-                .and_then(|task| compute.outages().of_task(task.id));
+                .servers().last_interruption(server, now.wall)
+                .and_then(|task| compute.servers().outages().of_task(task.id));
             // A later run has its own data.
             let last_outage = last_outage.filter(|record| {
                 record.until.is_none_or(|until| {
@@ -648,7 +648,7 @@ impl ServiceMonitor {
         // for a minute or more.
         let is_answering = watched.watch.has_answered_lately(now.monotonic)
             || (watched.check.is_none() && run_time >= ASSUMED_BOOT_TIME);
-        let is_serving = is_answering && compute.unreachable_address(server).is_none();
+        let is_serving = is_answering && compute.networks().unreachable_address(server).is_none();
         if is_serving && watched.waking.is_due(now.monotonic) {
             let requests = watched.waking.requests(
                 compute,
@@ -663,10 +663,10 @@ impl ServiceMonitor {
             );
         }
         let is_over = (is_serving && count.missing() == 0) || run_time >= PhonesBack::MAX_WAIT;
-        let has_count = is_over && (compute.is_telephone_system(server) || count.phones > 0);
+        let has_count = is_over && (compute.servers().is_telephone_system(server) || count.phones > 0);
         Some(Report::PhonesBack {
             task: has_count
-                .then(|| compute.task_without_phone_count(server, now.wall))??
+                .then(|| compute.servers().task_without_phone_count(server, now.wall))??
                 .id,
             phones: count,
         })
@@ -679,7 +679,7 @@ impl ServiceMonitor {
         let servers = BTreeSet::from_iter(
             views
                 .compute
-                .servers_with_address()
+                .inventory().servers_with_address()
                 .map(|(address, _)| address),
         );
         for (network, endpoint) in views.endpoints.iter() {
@@ -766,9 +766,9 @@ impl ServiceMonitor {
 
 fn is_off_network(compute: &Compute, server: &Server, connection: Option<Connection>) -> bool {
     connection.is_some_and(|connection| connection != Connection::Connected)
-        || compute.unreachable_address(server).is_some()
+        || compute.networks().unreachable_address(server).is_some()
         || compute
-            .lost_uplink(server.place.host, &server.profile.nics)
+            .inventory().lost_uplink(server.place.host, &server.profile.nics)
             .is_some()
 }
 
@@ -800,7 +800,7 @@ fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<ServerId> {
 /// servers without a chosen health check.
 fn is_new_at_site(compute: &Compute, server: &Server, run_time: Option<Duration>) -> bool {
     compute
-        .outages()
+        .servers().outages()
         .open_of(server.id)
         .is_some_and(|open| open.cause == OutageCause::SiteTakeover)
         && ServerOption::check(&server.profile.options).is_none()
@@ -810,13 +810,13 @@ fn is_new_at_site(compute: &Compute, server: &Server, run_time: Option<Duration>
 /// Whether a server has recently arrived by a live move.
 pub(super) fn has_arrived_by_live_move(compute: &Compute, id: ServerId, now: Timestamp) -> bool {
     compute
-        .server(id)
-        .and_then(|server| compute.last_interruption(server, now))
+        .inventory().server(id)
+        .and_then(|server| compute.servers().last_interruption(server, now))
         .is_some_and(|task| task.pause_millis_on_arrival().is_some())
 }
 
 fn arrival_of(compute: &Compute, id: ServerId, now: Timestamp) -> Arrival {
-    match compute.server(id) {
+    match compute.inventory().server(id) {
         Some(server) if server.former_place.is_none() => Arrival::Restored,
         _ if has_arrived_by_live_move(compute, id, now) => Arrival::Live,
         _ => Arrival::Cold,
@@ -828,12 +828,12 @@ fn pool_changes(compute: &Compute, local_host: HostId, pools: &[PoolLiveness]) -
     let broken = pools.iter().filter(|pool| pool.fault.is_some());
     let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));
     let recorded_faults = compute
-        .faults_of(local_host)
+        .inventory().faults_of(local_host)
         .map(|(fault, _)| fault)
         .filter(|fault| matches!(fault, HostFault::Pool(_)));
     recorded_faults
         .chain(&broken)
-        .filter_map(|fault| compute.fault_report(local_host, fault.clone(), broken.contains(fault)))
+        .filter_map(|fault| compute.inventory().fault_report(local_host, fault.clone(), broken.contains(fault)))
         .collect()
 }
 

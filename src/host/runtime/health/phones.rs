@@ -40,7 +40,7 @@ impl<'a> Blocks<'a> {
         let owner = system
             .first()
             .and_then(|address| self.views.owners().of(*address));
-        CustomerView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
+        CustomerView::new(self.views.protection_views(), owner.unwrap_or(SYSTEM), self.now)
     }
 
     fn is_dropped(
@@ -92,7 +92,7 @@ impl<'a> Blocks<'a> {
         let blocked = self.count_blocked_addresses(system, summary.sources.iter().copied());
         // Sources of toll fraud are left out, so that no alert advises to unblock one.
         let is_not_fraud_source =
-            |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
+            |source: &SocketAddr| !is_fraud_source(&self.views.notes, source.ip(), system, self.now);
         let blocked_offices = if blocked == 0 {
             0
         } else {
@@ -164,7 +164,7 @@ impl<'a> Blocks<'a> {
                 pair.accounts > 0
                     && system.contains(&pair.system)
                     && open_alert.alert.since.since(pair.seen_at) < DAY
-                    && !is_fraud_source(self.views, pair.source, system, self.now)
+                    && !is_fraud_source(&self.views.notes, pair.source, system, self.now)
             })
         });
         let offices = Vec::from_iter(pairs.map(|pair| SocketAddr::new(pair.source, 0)));
@@ -240,11 +240,11 @@ pub(super) fn list(
         let local_servers = query
             .servers
             .iter()
-            .filter_map(|id| views.compute.server(*id));
+            .filter_map(|id| views.compute.inventory().server(*id));
         let local_servers = local_servers.filter(|server| server.place.host == host.identity.host);
         let servers = views
             .compute
-            .servers_with_address()
+            .inventory().servers_with_address()
             .map(|(address, _)| address)
             .collect();
         let named_systems = query
@@ -346,7 +346,7 @@ fn failing_accounts(
         let server = host
             .views()
             .compute
-            .server(*id)
+            .inventory().server(*id)
             .map(|server| ServerName::new(*id, &server.profile.name));
         let failing = sensors.calls.failing(RecordedSystem::Server(*id), now);
         failing.into_iter().map(move |account| FailingAccount {

@@ -14,10 +14,8 @@ use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use node::{Input, Observation};
 use projections::alerts::{AlertKind, AlertTarget};
-use projections::decide::{
-    Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, TollGap,
-};
-use projections::plan::servers::run_config;
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, TollGap};
+use projections::plan::run_config::run_config;
 use projections::read::ReadModels;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -42,23 +40,23 @@ pub(super) fn policy(
     let settings = views.settings.current();
     let (policy, target) = match system {
         RecordedSystem::Server(id) => {
-            let server = compute.server(id)?;
+            let server = compute.inventory().server(id)?;
             // The home and the format may be known here a moment before the log has them.
-            let gap = compute.toll_gap(server, settings);
+            let gap = compute.servers().toll_gap(server, settings);
             let policy = TollPolicy {
-                is_judged: compute.fraud_mode(&server.profile, settings) != RuleMode::Off,
+                is_judged: compute.servers().fraud_mode(&server.profile, settings) != RuleMode::Off,
                 may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
                 is_restricted: server.profile.is_home_only(),
                 stop: server.profile.toll_stop().cloned(),
                 home: server
                     .profile
                     .home_country()
-                    .or_else(|| compute.configured_home_country(Some(&server.profile.customer))),
+                    .or_else(|| compute.inventory().configured_home_country(Some(&server.profile.customer))),
                 prefixes: server.profile.trunk_prefixes().to_vec(),
-                dialling: compute.dialling(id).cloned().unwrap_or_default(),
-                dismissed_at: compute.toll_calls_allowed_at(id),
-                extra_home_countries: compute.always_called(&server.profile),
-                baseline: compute.call_baseline(id).cloned().unwrap_or_default(),
+                dialling: compute.servers().dialling(id).cloned().unwrap_or_default(),
+                dismissed_at: compute.servers().toll_calls_allowed_at(id),
+                extra_home_countries: compute.servers().always_called(&server.profile),
+                baseline: compute.servers().call_baseline(id).cloned().unwrap_or_default(),
                 ..TollPolicy::default()
             };
             (policy, AlertTarget::server(server))
@@ -86,7 +84,7 @@ pub(super) fn policy(
         .max(policy.dismissed_at);
     Some(TollPolicy {
         dismissed_at,
-        cluster_home: compute.configured_home_country(None),
+        cluster_home: compute.inventory().configured_home_country(None),
         ..policy
     })
 }
@@ -136,7 +134,7 @@ impl TollWork {
                 baseline: Box::new(baseline),
             }));
             if let Some(dialling) = dialling
-                && views.compute.supports_toll_stops()
+                && views.compute.servers().supports_toll_stops()
             {
                 reports.push(Report::Dialling {
                     server: id,
@@ -146,10 +144,10 @@ impl TollWork {
             let has_restriction = |server| {
                 views
                     .compute
-                    .spec_after_toll_fraud(server, views.settings.current())
+                    .servers().spec_after_toll_fraud(server, views.settings.current())
                     .is_some()
             };
-            if is_fraud && views.compute.server(id).is_some_and(has_restriction) {
+            if is_fraud && views.compute.inventory().server(id).is_some_and(has_restriction) {
                 reports.push(Report::Fraud(id));
             }
             reports.extend(stop.map(|stop| Report::TollStop {
@@ -167,7 +165,7 @@ impl TollWork {
             self.problem = failure
                 .map(|problem| (problem, now.monotonic))
                 .or(self.problem.take());
-            let Some(server) = views.compute.server(*id).filter(|server| server.is_on) else {
+            let Some(server) = views.compute.inventory().server(*id).filter(|server| server.is_on) else {
                 return false;
             };
             if request.is_none() && *orders != TollOrders::default() {

@@ -7,7 +7,7 @@ use engine_protocol::{DeadConnection, EngineRequest};
 use engines::Client;
 use projections::decide::{Compute, Server};
 use projections::plan::resets;
-use projections::plan::servers::run_config;
+use projections::plan::run_config::run_config;
 use sensors::service::Connection;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;

@@ -151,7 +151,7 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
         .min();
     let found = Vec::from_iter(cluster.no_leader_alert());
     let addresses = if views.mail.server.is_some() {
-        views.mail.alert_addresses(&views.accounts, &views.compute)
+        views.recipients().alert_addresses()
     } else {
         Vec::new()
     };

@@ -90,7 +90,7 @@ impl PathTracker {
             .host
             .views()
             .compute
-            .networks()
+            .networks().all()
             .map(|network| network.gateway)
             .collect();
         excluded.push(self.listen.ip());

@@ -142,11 +142,11 @@ impl UsageTask {
             )
         };
         let mut local_servers = compute
-            .servers()
+            .inventory().servers()
             .filter(|server| server.place.host == local_host);
-        if local_servers.any(|server| !is_settled(compute.state_of(server))) {
+        if local_servers.any(|server| !is_settled(compute.inventory().state_of(server))) {
             (READ_CHANGING_INTERVAL, READ_EVERY)
-        } else if compute.servers().any(|server| server.is_on)
+        } else if compute.inventory().servers().any(|server| server.is_on)
             || self.meter.open.until == Timestamp::ZERO
         {
             (READ_EVERY, READ_EVERY)
@@ -176,13 +176,13 @@ impl UsageTask {
         let is_current = cluster.leader.is_some()
             && cluster.staleness < CUT_OFF_AFTER
             && cluster.commit <= cluster.applied;
-        if !is_current || host.views().compute.host(local_host).is_none() {
+        if !is_current || host.views().compute.inventory().host(local_host).is_none() {
             return;
         }
         let local_servers = Vec::from_iter(
             host.views()
                 .compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| server.place.host == local_host)
                 .map(|server| server.id),
         );
@@ -199,7 +199,7 @@ impl UsageTask {
                 (server_health.service.phones, server_health.service.calls)
             });
         }
-        let usage_book = views.compute.usage();
+        let usage_book = views.compute.customers().usage();
         self.meter.open.forget_recorded(local_host, usage_book);
         let clocks = Clocks {
             wall: host.clocks.now().wall,
@@ -220,10 +220,10 @@ impl UsageTask {
         let size_report = {
             let compute = &self.metrics_reports.host.views().compute;
             let mut sizes = counters.iter().filter_map(|(id, server_counters)| {
-                Some((compute.server(*id)?, server_counters.volume_bytes?))
+                Some((compute.inventory().server(*id)?, server_counters.volume_bytes?))
             });
             sizes
-                .find(|(server, bytes)| compute.is_size_unrecorded(server, *bytes))
+                .find(|(server, bytes)| compute.customers().is_size_unrecorded(server, *bytes))
                 .map(|(server, bytes)| Report::VolumeSize {
                     server: server.id,
                     bytes,
@@ -315,7 +315,7 @@ impl UsageTask {
                 .filter(|id| *id != host.identity.host)
                 .take(COPY_HOLDERS);
             let may_keep = is_peer(host.identity.host);
-            Vec::from_iter(next.filter(|id| may_keep && views.compute.host(*id).is_some()))
+            Vec::from_iter(next.filter(|id| may_keep && views.compute.inventory().host(*id).is_some()))
         };
         let answers = join_all(peers.iter().map(|id| self.metrics_reports.open_usage(*id))).await;
         for (from, answer) in peers.into_iter().zip(answers) {
@@ -328,7 +328,7 @@ impl UsageTask {
         }
         let views = host.views();
         self.copies.retain(|owner, days| {
-            days.forget_recorded(*owner, views.compute.usage());
+            days.forget_recorded(*owner, views.compute.customers().usage());
             !days.is_empty()
         });
     }
@@ -336,7 +336,7 @@ impl UsageTask {
     fn due_reports(&self) -> Vec<UsageReport> {
         let host = &self.metrics_reports.host;
         let views = self.metrics_reports.host.views();
-        let usage_book = views.compute.usage();
+        let usage_book = views.compute.customers().usage();
         let now = self.meter.trusted_time();
         let calendar = usage_book.calendar();
         // A day is complete only after a reading past its end.
@@ -384,7 +384,7 @@ fn readings(
         calls: None,
     };
     let server_reading = |(id, counters): (&ServerId, &Counters)| {
-        let server = compute.server(*id)?;
+        let server = compute.inventory().server(*id)?;
         Some((
             *id,
             Reading {
@@ -395,9 +395,9 @@ fn readings(
         ))
     };
     let mut readings = BTreeMap::from_iter(counters.iter().filter_map(server_reading));
-    for point in compute.points().filter(|point| point.place.host == host) {
+    for point in compute.inventory().points().filter(|point| point.place.host == host) {
         let is_kept =
-            compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.server).is_some();
+            compute.copies().is_kept_for_undelete(point) || compute.customers().removed_owner_of(point.server).is_some();
         if matches!(
             point.purpose,
             SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)
@@ -405,7 +405,7 @@ fn readings(
         {
             let name = point.profile.name.clone();
             let customer = point.profile.customer.clone();
-            let subject = compute.server(point.server).map_or(
+            let subject = compute.inventory().server(point.server).map_or(
                 Subject {
                     id: point.server,
                     name,
@@ -414,7 +414,7 @@ fn readings(
                 |server| server.subject(),
             );
             let bytes = compute
-                .facts(point)
+                .copies().facts(point)
                 .and_then(|facts| facts.bytes)
                 .unwrap_or(0);
             readings

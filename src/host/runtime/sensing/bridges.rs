@@ -31,13 +31,13 @@ pub(super) struct BridgeSensor {
 /// forwarded traffic.
 fn bridges_to_watch(compute: &Compute, host: HostId) -> Vec<String> {
     let local_servers = compute
-        .forwards()
+        .inventory().forwards()
         .map(|(server, _)| server)
-        .chain(compute.servers())
+        .chain(compute.inventory().servers())
         .filter(|server| server.place.host == host);
     let networks = local_servers
-        .flat_map(|server| compute.networks_of(&server.profile))
-        .filter(|network| compute.has_tunnel(network));
+        .flat_map(|server| compute.networks().networks_of(&server.profile))
+        .filter(|network| compute.networks().has_tunnel(network));
     let mut seen = BTreeSet::new();
     networks
         .map(|network| &network.bridge)
@@ -58,7 +58,7 @@ pub(super) fn manage_sensors(
     let mut running: BTreeMap<String, (BridgeSensor, JoinHandle<()>)> = BTreeMap::new();
     while !shared.is_stopped() {
         std::thread::park_timeout(POLL_INTERVAL);
-        let current_revision = Some(host.views().compute.revision());
+        let current_revision = Some(host.views().compute.inventory().revision());
         if std::mem::replace(&mut revision, current_revision) != current_revision {
             bridges = bridges_to_watch(&host.views().compute, host.identity.host);
             for (sensor, _) in running.values() {

@@ -47,7 +47,7 @@ impl RecordingSettings {
         let RecordedSystem::Server(id) = system else {
             return Self::of_owner(views, system, SYSTEM);
         };
-        let profile = &views.compute.server(id)?.profile;
+        let profile = &views.compute.inventory().server(id)?.profile;
         let addresses = profile
             .addresses()
             .map(|assigned| assigned.address)
@@ -67,7 +67,7 @@ impl RecordingSettings {
     ) -> Option<Self> {
         let folder = match system {
             RecordedSystem::Server(id) => Folder {
-                customer: views.compute.call_folder(id, customer)?.to_owned(),
+                customer: views.compute.customers().call_folder(id, customer)?.to_owned(),
                 system: id.to_string(),
             },
             RecordedSystem::Named(network) if customer == SYSTEM => Folder {
@@ -78,7 +78,7 @@ impl RecordingSettings {
         };
         Some(Self {
             folder,
-            retention: views.compute.call_retention(Some(customer)),
+            retention: views.compute.customers().call_retention(Some(customer)),
             addresses: Vec::new(),
         })
     }

@@ -66,7 +66,7 @@ pub(crate) struct SensorServers {
 impl SensorServers {
     pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
         let with_own_rules = compute
-            .servers_with_address()
+            .inventory().servers_with_address()
             .filter(|(_, server)| server.profile.rules != OwnRules::default());
         let server_rules = with_own_rules.map(|(address, server)| {
             let OwnRules {
@@ -86,12 +86,12 @@ impl SensorServers {
             )
         });
         Self {
-            revision: compute.revision(),
+            revision: compute.inventory().revision(),
             all: compute
-                .servers()
+                .inventory().servers()
                 .map(|server| virtual_server(compute, server))
                 .collect(),
-            decoys: compute.decoys(hosts),
+            decoys: compute.networks().decoys(hosts),
             forwarded: forwarded_ports(compute),
             rules: server_rules.collect(),
         }
@@ -120,8 +120,8 @@ impl SensorServers {
 /// rewritten.
 fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
     let mut ports_of_ends = Vec::new();
-    for (server, forwards) in compute.forwards() {
-        let Some((_, inside)) = compute.inside_address(server) else {
+    for (server, forwards) in compute.inventory().forwards() {
+        let Some((_, inside)) = compute.networks().inside_address(server) else {
             continue;
         };
         for forward in &forwards.outside.forwards {
@@ -145,7 +145,7 @@ fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
         let networks = || {
             nic.addresses
                 .iter()
-                .filter_map(|address| compute.network(&address.network))
+                .filter_map(|address| compute.networks().network(&address.network))
         };
         let is_on_customer_network =
             customer != SYSTEM && networks().any(|network| network.customer == *customer);
@@ -166,7 +166,7 @@ fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
     });
     VirtualServer {
         customer: customer.clone(),
-        addresses: compute.sending_addresses(server).collect(),
+        addresses: compute.networks().sending_addresses(server).collect(),
         allowed: ranges.collect(),
         nics: server.profile.nics.iter().map(nic).collect(),
     }

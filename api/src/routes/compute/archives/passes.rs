@@ -117,7 +117,7 @@ impl CommandSequence<'_> {
             .reads
             .views()
             .compute
-            .snapshot_by_label(self.server, FIRST_LABEL)
+            .copies().snapshot_by_label(self.server, FIRST_LABEL)
             .map(|point| point.id);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
         Ok(start_task(
@@ -247,7 +247,7 @@ pub(super) async fn apply_machine_settings(
 fn check_can_receive_pass(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
     let compute = &app.ports.reads.views().compute;
     let server = compute
-        .server(id)
+        .inventory().server(id)
         .ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
     let name = &server.profile.name;
     let detail = if server.profile.origin != ImportResult::ORIGIN {
@@ -264,7 +264,7 @@ fn check_can_receive_pass(app: &App, id: ServerId) -> Result<Option<String>, Api
             Duration::from_nanos(server.condition.1.nanos()).as_secs()
         );
         return Ok(Some(label).filter(|label| {
-            server.last_stop.is_some() && compute.snapshot_by_label(id, label).is_none()
+            server.last_stop.is_some() && compute.copies().snapshot_by_label(id, label).is_none()
         }));
     };
     Err(ApiError::new(Code::Refused, detail))
@@ -327,7 +327,7 @@ pub(super) async fn receive_pass(mut call: Call) -> Result<Response, ApiError> {
         .reads
         .views()
         .compute
-        .import_pass_disk_limit(server);
+        .customers().import_pass_disk_limit(server);
     let request = ArchiveSession::Pass {
         server,
         has_changes,

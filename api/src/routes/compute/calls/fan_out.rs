@@ -55,7 +55,7 @@ impl Scope {
         };
         let servers = views
             .compute
-            .servers()
+            .inventory().servers()
             .filter(|server| rights.has_access_to(&server.profile.customer));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
         let of_server = |server: &projections::decide::Server| {
@@ -67,7 +67,7 @@ impl Scope {
         let former = || {
             views
                 .compute
-                .former_calls()
+                .customers().former_calls()
                 .filter(|calls| rights.has_access_to(calls.customer))
         };
         let of_former = |calls: FormerCalls<'_>| {
@@ -136,16 +136,16 @@ fn systems_by_host(
     is_answering: impl Fn(HostId) -> bool,
 ) -> Vec<(HostId, Systems)> {
     let may_have = |host, system: RecordedSystem| match system {
-        RecordedSystem::Server(id) if views.compute.has_changed_hands(id) => {
-            views.compute.host(host).is_some()
+        RecordedSystem::Server(id) if views.compute.customers().has_changed_hands(id) => {
+            views.compute.inventory().host(host).is_some()
         }
-        RecordedSystem::Server(id) => views.compute.server(id).is_some_and(|server| {
+        RecordedSystem::Server(id) => views.compute.inventory().server(id).is_some_and(|server| {
             server.place.host == host
-                || (server.former_place.is_some() && views.compute.host(host).is_some())
+                || (server.former_place.is_some() && views.compute.inventory().host(host).is_some())
                 || (!is_answering(server.place.host)
                     && views
                         .compute
-                        .recoveries(server)
+                        .inventory().recoveries(server)
                         .any(|recovery| recovery.host == host))
         }),
         RecordedSystem::Named(_) => true,
@@ -338,7 +338,7 @@ async fn ask_hosts(
 
 fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
     match system {
-        RecordedSystem::Server(id) => views.compute.server(id).map(|server| server.place.host),
+        RecordedSystem::Server(id) => views.compute.inventory().server(id).map(|server| server.place.host),
         RecordedSystem::Named(_) => None,
     }
 }
@@ -352,12 +352,12 @@ fn server_name_for_caller<'a>(
 ) -> Option<&'a str> {
     let present = views
         .compute
-        .server(id)
+        .inventory().server(id)
         .filter(|server| rights.has_access_to(&server.profile.customer));
     let former = || {
         views
             .compute
-            .former_calls()
+            .customers().former_calls()
             .find(|calls| calls.server == id && rights.has_access_to(calls.customer))
     };
     present
@@ -443,7 +443,7 @@ fn merge(
 fn recording_off_gap(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
     let retentions = systems
         .iter()
-        .map(|(_, customer)| views.compute.call_retention(Some(customer)));
+        .map(|(_, customer)| views.compute.customers().call_retention(Some(customer)));
     let code = match retentions
         .map(|retention| (retention.summary_days, retention.message_days))
         .max()?

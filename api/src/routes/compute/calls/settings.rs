@@ -23,16 +23,16 @@ fn current_settings(call: &Call) -> Result<CallSettings, ApiError> {
     let limits = match &customer {
         None => CallRetention::LONGEST,
         Some(name) if views.accounts.has_customer(name) && rights.has_access_to(name) => {
-            views.compute.call_retention(None)
+            views.compute.customers().call_retention(None)
         }
         Some(name) => return Err(Refused::NotFound("customer", name.clone()).into()),
     };
     let CallRetention {
         message_days,
         summary_days,
-    } = views.compute.call_retention(customer.as_deref());
+    } = views.compute.customers().call_retention(customer.as_deref());
     Ok(CallSettings {
-        size_bytes: customer.is_none().then(|| views.compute.call_store_bytes()),
+        size_bytes: customer.is_none().then(|| views.compute.customers().call_store_bytes()),
         customer,
         message_days,
         summary_days,
@@ -73,7 +73,7 @@ fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> 
     let views = call.app.ports.reads.views();
     let settings = views
         .compute
-        .toll_fraud_settings_of(&customer)
+        .servers().toll_fraud_settings_of(&customer)
         .cloned()
         .unwrap_or_default();
     let always_call = settings
@@ -123,7 +123,7 @@ fn home(call: &Call) -> Result<Home, ApiError> {
         .reads
         .views()
         .compute
-        .configured_home_country(customer.as_deref());
+        .inventory().configured_home_country(customer.as_deref());
     Ok(Home {
         country: country.map(|country| country.to_string()),
     })

@@ -96,11 +96,11 @@ fn select_servers_of_source(
     // A server that was deleted and made again at the source has its name twice.
     let mut newest =
         Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
-    let is_deleted = |id| views.compute.reason_to_leave_out(id) == Some(SourceState::Deleted);
+    let is_deleted = |id| views.compute.sites().reason_to_leave_out(id) == Some(SourceState::Deleted);
     newest.sort_by_key(|point| (!is_deleted(point.server), point.taken_at));
     let known = newest
         .into_iter()
-        .map(|point| (views.compute.spec_at_source(point).name, point.server));
+        .map(|point| (views.compute.failover().spec_at_source(point).name, point.server));
     select_servers(
         form,
         known.collect(),
@@ -140,7 +140,7 @@ fn follow_or_submit(
     command: RemoteCommand,
 ) -> ServerAction {
     let open = compute
-        .open_tasks()
+        .inventory().open_tasks()
         .find(|task| task.server() == Some(id) && is_same_work(task));
     open.map_or_else(
         || ServerAction::Submit(Box::new(ComputeCommand::Remote(command))),
@@ -160,7 +160,7 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let chosen = select_servers_of_source(&form, &call, "drill")?;
     let write = call.idempotent_write()?;
     let started = start_for_each(call.app.clone(), write, &chosen, |compute, id| {
-        let newest = compute.points_from_site(id).next_back();
+        let newest = compute.sites().points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
         Ok(ServerAction::Submit(Box::new(ComputeCommand::RestoreTest(
             newest.id,
@@ -202,15 +202,15 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let site = call.path_value("site").to_owned();
     let mut answer = start_for_each(Arc::clone(&app), write.clone(), &chosen, |compute, id| {
         if all
-            && compute.server(id).is_none()
-            && let Some(state) = compute.reason_to_leave_out(id)
+            && compute.inventory().server(id).is_none()
+            && let Some(state) = compute.sites().reason_to_leave_out(id)
         {
             return Ok(ServerAction::LeftOut(format!(
                 "it is {} at {site}; name it to start it all the same",
                 state.name()
             )));
         }
-        let ids = || compute.points_from_site(id).map(|point| point.id);
+        let ids = || compute.sites().points_from_site(id).map(|point| point.id);
         let point = point
             .as_ref()
             .map(|typed| find_by_prefix("recovery point", ids(), typed))
@@ -235,7 +235,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
 fn takeover_changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
     let change = |id: ServerId| {
         let restored = compute
-            .tasks()
+            .inventory().tasks()
             .filter(|task| task.server() == Some(id))
             .filter_map(|task| {
                 if let TaskKind::Restore { point, .. } = task.work {
@@ -246,9 +246,9 @@ fn takeover_changes(compute: &Compute, chosen: &SelectedServers) -> Vec<Takeover
             });
         let (_, from) = restored.max()?;
         let point: &RecoveryPoint = compute
-            .points_from_site(id)
+            .sites().points_from_site(id)
             .find(|point| point.id == from)?;
-        takeover_change(&compute.spec_at_source(point), compute.server(id)?)
+        takeover_change(&compute.failover().spec_at_source(point), compute.inventory().server(id)?)
     };
     chosen
         .servers
@@ -270,7 +270,7 @@ async fn copy_source_allowlist(
         let views = app.ports.reads.views();
         let source_allowlist = views
             .compute
-            .site(site)
+            .sites().site(site)
             .into_iter()
             .flat_map(|state| &state.allowlist)
             .copied();
@@ -351,11 +351,11 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         let compute = &app.ports.reads.views().compute;
         let is_taken_over = |id| {
             compute
-                .taken_over_by(id)
+                .sites().taken_over_by(id)
                 .is_some_and(|away| away.site == site)
         };
         let known = compute
-            .servers()
+            .inventory().servers()
             .filter(|server| is_taken_over(server.id))
             .map(|server| (server.profile.name.clone(), server.id));
         select_servers(
@@ -375,8 +375,8 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
             }
         });
         // A failback whose host has stopped answering is replaced by a new one.
-        let is_stuck = compute.open_tasks().any(|task| {
-            task.server() == Some(id) && task.is_replacing_volume() && compute.is_away(task.at.host)
+        let is_stuck = compute.inventory().open_tasks().any(|task| {
+            task.server() == Some(id) && task.is_replacing_volume() && compute.inventory().is_away(task.at.host)
         });
         Ok(follow_or_submit(
             compute,

@@ -6,7 +6,10 @@ use log_format::event::{Mac, ServerOption};
 use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeCommand, NewClone, NewServer, NicRequest, RemoteCommand, SealedSetup, Trusted};
+use super::ComputeCommand;
+use super::remote::{RemoteCommand, Trusted};
+use crate::networks::NicRequest;
+use crate::servers::{NewClone, NewServer, SealedSetup};
 
 /// A command that assigns an address on a switched network only if no machine answered a probe for
 /// it.

@@ -6,61 +6,14 @@
 
 use ipnet::IpNet;
 use log_format::event::{
-    Dataset, PoolRef, Problem, RecoveryPoint, Repository, RepositoryExamined, Sealed, ServerSpec,
-    SettingsAtSource, SharedFile, SourceState, StoreKind,
+    Dataset, PoolRef, Problem, Repository, RepositoryExamined, SharedFile, StoreKind,
 };
-use log_format::ids::{Epoch, HostId, PairingId, RecoveryPointId, ServerId};
-use log_format::time::Timestamp;
+use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
-use super::{NicRequest, Retired};
-
-/// A server that comes from outside the cluster, with the settings that its new owner chooses.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct IncomingServer {
-    /// The settings that the server brings, not yet validated.
-    pub spec: ServerSpec,
-    /// `None`: the server keeps the name in `spec`.
-    pub name: Option<String>,
-    /// `None`: the server's owner according to the log, or else the caller's customer.
-    #[serde(rename = "partition")]
-    pub customer: Option<String>,
-    /// The primary NIC; `None`: the server gets no network.
-    #[serde(rename = "card")]
-    pub nic: Option<NicRequest>,
-    /// Whether the server is started.
-    pub is_on: bool,
-}
-
-/// A server to be made from an archive that the caller sends next.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewImport {
-    pub new: IncomingServer,
-    /// `None`: the cluster chooses a host.
-    pub host: Option<HostId>,
-    /// `None`: the cluster chooses a pool.
-    pub pool: Option<String>,
-    /// The server that was exported, by the id in its manifest.
-    pub original: Option<ServerId>,
-    /// Whether the new server may use its trunks although the original may still run.
-    pub with_trunks: bool,
-}
-
-/// A server to be made from a backup or a recovery point.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewRestore {
-    pub point: RecoveryPointId,
-    /// The server's name; `None`: the original's.
-    pub name: Option<String>,
-    /// The primary NIC; `None`: the server gets no network.
-    #[serde(rename = "card")]
-    pub nic: Option<NicRequest>,
-    /// Whether the new server may use its trunks although the original may still run.
-    pub with_trunks: bool,
-    /// `None`: the customer that owns the backup or recovery point.
-    #[serde(rename = "partition")]
-    pub customer: Option<String>,
-}
+use super::Retired;
+use crate::servers::{FoundRecoveryPoint, IncomingServer, NewImport, NewRestore};
+use crate::sites::{NewInvitation, Pairing, ReportedServer, SourceChange};
 
 /// A new server whose manifest the provider vouches for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,81 +24,6 @@ pub enum Trusted {
     Restore(NewRestore),
     /// Adopt the server, as [`RemoteCommand::AdoptServer`] does.
     Adopt(PoolRef, ServerId, Epoch, Box<IncomingServer>),
-}
-
-/// A source's report to its site about one server. The two clusters also exchange this type as
-/// JSON.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReportedServer {
-    #[serde(rename = "vps")]
-    pub server: ServerId,
-    pub state: SourceState,
-    /// The server's settings at the source, not yet validated; `None` for a deleted server.
-    pub settings: Option<SettingsAtSource>,
-}
-
-/// A snapshot found in an adopted pool, or a backup found in a repository.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundRecoveryPoint {
-    #[serde(rename = "vps")]
-    pub server: ServerId,
-    pub point: RecoveryPointId,
-    pub taken_at: Timestamp,
-    /// The label that a user gave to the snapshot.
-    pub label: Option<String>,
-    /// The server's settings, not yet validated.
-    pub spec: ServerSpec,
-    /// The size of the snapshot's files, if known.
-    pub bytes: Option<u64>,
-}
-
-impl FoundRecoveryPoint {
-    /// The most recovery points in one command. Each needs up to two of a log entry's 1,024 events.
-    pub const MAX: usize = 100;
-}
-
-/// New settings for a cluster that sends its copies here. A field that is `None` stays as it is, or
-/// gets its default.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct SourceChange {
-    /// The most bytes that the copies may take; 0: no quota.
-    pub quota_bytes: Option<u64>,
-    /// For how many days the first recovery point of each day is kept.
-    pub keep_days: Option<u16>,
-}
-
-/// An invitation to another cluster to send its copies here.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewInvitation {
-    /// The other cluster's name in this one. A source of that name is invited again, and keeps its
-    /// recovery points.
-    pub name: String,
-    /// The pairing's id. If a source with this name exists, this is its id.
-    pub id: PairingId,
-    /// This cluster's key for the pairing.
-    pub key: Sealed,
-    /// SHA-256 of the invitation's secret.
-    pub secret_hash: [u8; 32],
-    /// The host that receives the copies.
-    pub host: HostId,
-    /// The customer that owns the copies; `None`: `system`.
-    #[serde(rename = "partition")]
-    pub customer: Option<String>,
-    /// Quota and retention.
-    #[serde(rename = "terms")]
-    pub policy: SourceChange,
-}
-
-/// A site that has accepted this cluster's key.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pairing {
-    pub id: PairingId,
-    /// This cluster's key for the pairing.
-    pub key: Sealed,
-    /// SHA-256 of the site's public key.
-    pub pin: [u8; 32],
-    /// The host and port at which the site listens.
-    pub address: String,
 }
 
 /// A user's command about archives, adopted pools, repositories or sites.
@@ -326,22 +204,4 @@ pub enum RemoteReport {
         server: ServerId,
         base: Option<RecoveryPointId>,
     },
-}
-
-impl FoundRecoveryPoint {
-    /// Converts this into a recovery point of this cluster.
-    pub(in crate::decide::compute) fn into_point(
-        self,
-        place: PoolRef,
-        purpose: log_format::event::SnapshotPurpose,
-    ) -> RecoveryPoint {
-        RecoveryPoint {
-            server: self.server,
-            id: self.point,
-            place,
-            purpose,
-            taken_at: self.taken_at,
-            profile: self.spec,
-        }
-    }
 }

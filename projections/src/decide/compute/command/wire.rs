@@ -14,17 +14,22 @@ use log_format::event::{
 use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    BatchCommand, CertificateCommand, ComputeCommand, CustomerCommand, DefaultsChange, IdleWork,
-    NetworkChange, NetworkOffer, NewClone, NewImage, NewServer, NicRequest, PolicyChange,
-    RecordedSystem, RemoteCommand, RemoteReport, Report, RetentionChange, Retired, RoutingCommand,
-    ScheduleDefinition, SealedSetup, ServerChange,
+use super::probed::Probed;
+use super::remote::{RemoteCommand, RemoteReport};
+use super::{ComputeCommand, Retired};
+use crate::copies::{DefaultsChange, ScheduleDefinition};
+use crate::customers::{CustomerCommand, NetworkOffer, RecordedSystem, RetentionChange};
+use crate::inventory::Report;
+use crate::networks::{
+    CertificateCommand, NetworkChange, NicRequest, PolicyChange, RoutingCommand,
 };
+use crate::servers::{NewClone, NewImage, NewServer, SealedSetup, ServerChange, TestCallCommand};
+use crate::tasks::{BatchCommand, IdleWork};
 
 /// A variant is encoded by its position. So variants are only added at the end, and their fields
 /// never change.
 #[derive(Serialize, Deserialize)]
-pub(super) enum WireCommand {
+pub(crate) enum WireCommand {
     Report(Report),
     MakePool {
         host: HostId,
@@ -238,11 +243,11 @@ pub(super) enum WireCommand {
         server: ServerId,
     },
     SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
-    Probed(Box<super::Probed>),
+    Probed(Box<Probed>),
     ChangeDataset(Dataset),
     TestCall {
         server: ServerId,
-        command: super::TestCallCommand,
+        command: TestCallCommand,
     },
     SetHome(log_format::event::HomeCountrySet),
     AllowTollCalls(ServerId),
@@ -250,14 +255,14 @@ pub(super) enum WireCommand {
 
 /// A [`NewClone`] without the field `with_trunks`.
 #[derive(Serialize, Deserialize)]
-pub(super) struct WireClone {
-    original: ServerId,
-    name: String,
+pub(crate) struct WireClone {
+    pub(in crate::decide::compute) original: ServerId,
+    pub(in crate::decide::compute) name: String,
     #[serde(rename = "card")]
-    nic: NicRequest,
+    pub(in crate::decide::compute) nic: NicRequest,
     replicate: Option<String>,
     exclusion: BackupExclusion,
-    is_on: bool,
+    pub(in crate::decide::compute) is_on: bool,
 }
 
 impl WireClone {

@@ -11,7 +11,7 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::{DueBlock, Offence, dynamic_block};
-use crate::decide::Model;
+use crate::decide::Protection;
 use crate::decide::protection::escalation;
 
 /// The maximum age of a list of spared phones for use by a new block. A sensor sends the list just
@@ -22,7 +22,7 @@ const MAX_LIST_AGE: Duration = Duration::from_secs(60);
 /// Also returns the list of spared phones that the log still lacks for the block. `None` if nothing
 /// may be blocked.
 pub(super) fn narrow_offence(
-    model: &Model,
+    protection: &Protection<'_>,
     offence: Offence,
     address: IpAddr,
     at: Timestamp,
@@ -30,10 +30,14 @@ pub(super) fn narrow_offence(
     let BlockReason::Attack { victim, .. } = offence.reason else {
         return Some((offence, None));
     };
-    if model.compute.server_sending_from(address).is_some() {
+    if protection.networks().server_sending_from(address).is_some() {
         return Some((offence, None));
     }
-    let known_sources_in = |scope| model.known_sources.within(network_of(address, scope), at);
+    let known_sources_in = |scope| {
+        protection
+            .known_sources
+            .within(network_of(address, scope), at)
+    };
     let is_known_source = |scope| known_sources_in(scope).next().is_some();
     let site = PhonesSpared::source_of(address);
     let site_scope = Scope::Prefix(SITE_PREFIX);
@@ -44,7 +48,7 @@ pub(super) fn narrow_offence(
         Scope::AddressPort(port) => (address, Scope::PortAtSystem(port)),
         Scope::Address | Scope::Prefix(_) => (site, Scope::AroundPhones),
     };
-    let has_list = model
+    let has_list = protection
         .known_sources
         .spared_list_recorded_at(site, victim)
         .is_some_and(|sent| at.since(sent) <= MAX_LIST_AGE);
@@ -59,7 +63,7 @@ pub(super) fn narrow_offence(
         ));
     }
     // An empty list must not replace that of a block in force.
-    let mut blocks_at_systems = model.addresses.blocks.blocks_at_systems(address, at);
+    let mut blocks_at_systems = protection.addresses.blocks.blocks_at_systems(address, at);
     let may_have_phones = offence.scope == scope
         || known_sources_in(scope).any(|pair| pair.system == victim)
         || blocks_at_systems.any(|blocks_at_systems| {
@@ -82,7 +86,7 @@ pub(super) fn narrow_offence(
 
 /// The block at the attacked system; `None` if one that is as severe is in force there.
 pub(super) fn block_at_system(
-    model: &Model,
+    protection: &Protection<'_>,
     offence: Offence,
     at: Timestamp,
 ) -> Option<DenylistEvent> {
@@ -97,7 +101,7 @@ pub(super) fn block_at_system(
             escalation::soft_block_until(offence.block, source, at),
         ),
         DueBlock::Block => {
-            let repetition = model
+            let repetition = protection
                 .addresses
                 .blocks_counted_at(source, victim, scope, at)
                 .saturating_add(1);
@@ -107,13 +111,13 @@ pub(super) fn block_at_system(
             )
         }
     };
-    let mut existing = model.addresses.blocks.blocks_at_systems(source, at);
+    let mut existing = protection.addresses.blocks.blocks_at_systems(source, at);
     let is_already_blocked = existing.any(|existing| {
         (existing.scope, existing.system) == (scope, Some(victim)) && sanction <= existing.sanction
     });
     if is_already_blocked {
         None
     } else {
-        dynamic_block(model, offence, sanction, until, 0)
+        dynamic_block(protection, offence, sanction, until, 0)
     }
 }

@@ -7,24 +7,28 @@ use log_format::time::Timestamp;
 
 use super::{DueBlock, Offence, dynamic_block, next_block, port_block_detail, soft_block};
 use crate::decide::protection::escalation;
-use crate::decide::{Closed, Model, Pair, Verdict};
+use crate::decide::{Closed, Pair, Protection, Verdict};
 
 /// The event for the attack of a server; `None` if nothing more is to be dropped.
-pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+pub(super) fn sanction(
+    protection: &Protection<'_>,
+    offence: Offence,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
     let BlockReason::Attack { victim, .. } = offence.reason else {
         return None;
     };
     let source = offence.source;
-    if model.compute.is_outgoing_attack(source, victim) {
+    if protection.networks().is_outgoing_attack(source, victim) {
         return None;
     }
-    let current_block = model
+    let current_block = protection
         .addresses
         .blocks
         .strongest_of_address(source, at)
         .filter(|current_block| current_block.is_firm());
     let is_listed = matches!(
-        model.verdict(source, at),
+        protection.verdict(source, at),
         Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }
     );
     if is_listed || current_block.is_some_and(|current_block| !current_block.detail.is_dynamic) {
@@ -40,13 +44,13 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
         victim,
         closed: Closed::of(offence.scope, due),
     };
-    let is_new = !model.addresses.pairs.covers(pair, at);
+    let is_new = !protection.addresses.pairs.covers(pair, at);
     match (pair.closed, current_block) {
         (Closed::SourcePort(_) | Closed::SipPorts, _) if !is_new => None,
         (Closed::SourcePort(port), _) => {
-            let (sanction, until) = port_block_detail(model, &offence, port, at);
+            let (sanction, until) = port_block_detail(protection, &offence, port, at);
             dynamic_block(
-                model,
+                protection,
                 Offence {
                     scope: Scope::AddressPort(port),
                     ..offence
@@ -57,7 +61,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
             )
         }
         (Closed::SipPorts, _) => soft_block(
-            model,
+            protection,
             Offence {
                 scope: Scope::Address,
                 ..offence
@@ -65,7 +69,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
             at,
         ),
         (Closed::BlockPorts, None) => next_block(
-            model,
+            protection,
             Offence {
                 scope: Scope::Address,
                 ..offence
@@ -73,7 +77,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
             at,
         ),
         (Closed::BlockPorts, Some(current_block)) => {
-            let extended = if model.settings.has_single_block_time() {
+            let extended = if protection.settings.has_single_block_time() {
                 None
             } else {
                 escalation::extended_until(current_block.detail.length, current_block.until, at)
@@ -85,7 +89,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
                 ..offence
             };
             dynamic_block(
-                model,
+                protection,
                 offence,
                 Sanction::Block,
                 until,

@@ -51,7 +51,7 @@ impl Fixture {
                 port: 5060,
             },
         );
-        let mut view = ClusterView::from_log(&cluster.world.views);
+        let mut view = ClusterView::from_log(&cluster.world.views.hosts, cluster.world.views.applied());
         view.is_from_log = false;
         view.this_host = ONE;
         view.leader = Some(ONE);

@@ -115,7 +115,7 @@ impl World {
         let cluster = ClusterView {
             this_host: host,
             leader: Some(host),
-            ..ClusterView::from_log(views)
+            ..ClusterView::from_log(&views.hosts, views.applied())
         };
         let is_broken = self.source.machine_matches(host, |machine| {
             machine

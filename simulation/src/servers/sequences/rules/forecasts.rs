@@ -34,7 +34,7 @@ impl World {
         let views = &self.source.views;
         let answer = readiness::forecast(
             Hosting::new(views, self.source.clock()),
-            &ClusterView::from_log(views),
+            &ClusterView::from_log(&views.hosts, views.applied()),
             host,
         );
         let expected = |id, outcome| match outcome {

@@ -164,7 +164,7 @@ impl World {
     pub(in crate::servers::sequences) fn alert_about_orphans(&self) -> Option<Alert> {
         let views = &self.source.views;
         let found =
-            shared_findings(views, &ClusterView::from_log(views), self.source.clock()).found;
+            shared_findings(views, &ClusterView::from_log(&views.hosts, views.applied()), self.source.clock()).found;
         found
             .into_iter()
             .find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))

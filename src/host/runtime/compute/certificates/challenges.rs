@@ -29,9 +29,9 @@ impl ChallengeTargets {
                 .map(|address| address.address)
                 .chain(server.forwards().map(|forwards| forwards.outside.address));
             addresses.any(|address| {
-                compute.network_with(address).is_some_and(|network| {
-                    compute.routing_of(network).is_routed
-                        && compute.address_failover_of(network) == AddressFailover::No
+                compute.networks().network_with(address).is_some_and(|network| {
+                    compute.networks().routing_of(network).is_routed
+                        && compute.networks().address_failover_of(network) == AddressFailover::No
                 })
             })
         };
@@ -39,11 +39,11 @@ impl ChallengeTargets {
             Some(server) => Vec::from_iter(
                 server
                     .forwards()
-                    .and_then(|forwards| compute.forwarding_host(forwards)),
+                    .and_then(|forwards| compute.networks().forwarding_host(forwards)),
             ),
             None => compute
-                .engine_hosts()
-                .filter(|host| !compute.is_away(*host) && compute.capabilities_of(*host).is_ok())
+                .inventory().engine_hosts()
+                .filter(|host| !compute.inventory().is_away(*host) && compute.inventory().capabilities_of(*host).is_ok())
                 .collect(),
         };
         Self {

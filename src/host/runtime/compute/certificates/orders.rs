@@ -63,14 +63,14 @@ impl CertificateOrderTask {
     fn due_order(&self) -> Option<DueOrder> {
         let now = self.0.host.clocks.now().wall;
         let compute = &self.0.host.views().compute;
-        let certificate = compute.certificate_to_order(now)?;
+        let certificate = compute.networks().certificate_to_order(now)?;
         let is_foreign = |name: &&String| {
             certificate
                 .server
-                .is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
+                .is_some_and(|server| compute.networks().is_name_of_another(name, &server.profile.customer))
         };
         Some(DueOrder {
-            account: compute.acme()?.clone(),
+            account: compute.networks().acme()?.clone(),
             server: certificate.server.map(Server::subject),
             names: certificate.names.to_vec(),
             foreign_name: certificate.names.iter().find(is_foreign).cloned(),
@@ -196,7 +196,7 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .acme()
+            .networks().acme()
             .filter(|acme| acme.settings.directory == settings.directory)
             .cloned();
         let former = match former {

@@ -84,7 +84,7 @@ impl RevocationTask {
             let views = self.engines.host.views();
             views
                 .compute
-                .certificate_to_record(now)
+                .networks().certificate_to_record(now)
                 .map(|(subject, issued)| (subject, issued.clone()))
         };
         let Some((subject, issued)) = due else {
@@ -104,7 +104,7 @@ impl RevocationTask {
 
     fn due_revocation(&mut self, now: Timestamp) -> Option<(AcmeSet, CertificateNoted)> {
         let views = self.engines.host.views();
-        let due = Vec::from_iter(views.compute.certificates_to_revoke(now));
+        let due = Vec::from_iter(views.compute.networks().certificates_to_revoke(now));
         self.failed
             .retain(|serial, _| due.iter().any(|certificate| certificate.serial == *serial));
         let is_ready = |certificate: &&CertificateNoted| {
@@ -113,7 +113,7 @@ impl RevocationTask {
                 .is_none_or(|(retry, _)| *retry <= now)
         };
         Some((
-            views.compute.acme()?.clone(),
+            views.compute.networks().acme()?.clone(),
             due.into_iter().find(is_ready)?.clone(),
         ))
     }

@@ -89,10 +89,10 @@ impl RenewalWindowTask {
     fn due_certificate(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
         let views = self.engines.host.views();
         let previous_polls = std::mem::take(&mut self.next_polls);
-        let settings = &views.compute.acme()?.settings;
+        let settings = &views.compute.networks().acme()?.settings;
         let certificates = views
             .compute
-            .certificates()
+            .networks().certificates()
             .filter_map(|certificate| certificate.record.issued.as_ref());
         let certificates = Vec::from_iter(
             certificates

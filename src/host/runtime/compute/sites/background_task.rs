@@ -83,9 +83,9 @@ impl SiteTask {
             Vec::from_iter(
                 views
                     .compute
-                    .servers_sent_to(name)
+                    .sites().servers_sent_to(name)
                     .iter()
-                    .map(|id| views.compute.report_for_sites(&views.accounts, *id)),
+                    .map(|id| views.compute.sites().report_for_sites(&views.accounts, *id)),
             )
         };
         let reported = || {
@@ -166,7 +166,7 @@ impl BackgroundTask for SiteTask {
         let targets: Vec<(PairingId, String)> = {
             let compute = &self.engines.host.views().compute;
             let sites = compute
-                .sites()
+                .sites().all()
                 .map(|state| &state.site)
                 .filter(|site| site.policy().is_none());
             sites.map(|site| (site.id, site.name.clone())).collect()

@@ -152,7 +152,7 @@ impl SiteHandler {
             .host
             .views()
             .compute
-            .source_with_pairing(pairing)
+            .sites().source_with_pairing(pairing)
             .cloned()
     }
 
@@ -308,11 +308,11 @@ impl SiteHandler {
         let has_work = || {
             let compute = &host.views().compute;
             let mut stopped = compute
-                .servers_taken_over_from(&site.name)
+                .failover().servers_taken_over_from(&site.name)
                 .filter(|server| !open_failbacks.contains(&server.id));
             stopped.any(|server| {
                 compute
-                    .source_server(server.id)
+                    .sites().source_server(server.id)
                     .is_some_and(|server| server.returning.is_some())
             })
         };
@@ -333,7 +333,7 @@ impl SiteHandler {
         Ok(host
             .views()
             .compute
-            .servers_taken_over_from(&site.name)
+            .failover().servers_taken_over_from(&site.name)
             .map(|server| site.translate_server_id(server.id))
             .collect())
     }
@@ -351,7 +351,7 @@ impl SiteHandler {
         let changes = host
             .views()
             .compute
-            .unrecorded_from_source(&site.name, reported);
+            .sites().unrecorded_from_source(&site.name, reported);
         for part in changes {
             self.engines
                 .report_remote(RemoteReport::ServersReported {
@@ -360,15 +360,15 @@ impl SiteHandler {
                 })
                 .await?;
         }
-        Ok(host.views().compute.power_for_source(&site.name))
+        Ok(host.views().compute.sites().power_for_source(&site.name))
     }
 
     fn inventory(&self, site: &Site) -> Option<SiteInventory> {
         let compute = &self.engines.host.views().compute;
         let policy = site.policy()?;
         let held_points = compute
-            .servers_of_source(&site.name)
-            .flat_map(|(id, _)| compute.held_points(id, policy));
+            .sites().servers_of_source(&site.name)
+            .flat_map(|(id, _)| compute.copies().held_points(id, policy));
         let points = held_points.map(|(point, held_until)| PointAtSite {
             server: site.translate_server_id(point.server),
             name: point.profile.name.clone(),
@@ -376,10 +376,10 @@ impl SiteHandler {
             taken_at: point.taken_at,
             held_until,
             has_passed: compute
-                .restore_test_of(point)
+                .copies().restore_test_of(point)
                 .map(|check| check.problem.is_none()),
         });
-        let used_bytes = compute.bytes_of_source(&site.name);
+        let used_bytes = compute.copies().bytes_of_source(&site.name);
         Some(SiteInventory {
             quota_bytes: policy.quota_bytes,
             used_bytes,
@@ -480,10 +480,10 @@ impl SiteHandler {
         self.engines.report_remote(offered).await?;
         let compute = &self.engines.host.views().compute;
         let source_server = compute
-            .source_server(copy.server)
+            .sites().source_server(copy.server)
             .ok_or_else(|| invalid("it has not recorded the offer"))?;
         let existing_pool = compute
-            .points_from_site(copy.server)
+            .sites().points_from_site(copy.server)
             .find(|point| point.id == copy.point)
             .map(|point| &point.place);
         let expected_pool = source_server
@@ -497,7 +497,7 @@ impl SiteHandler {
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit =
             compute
-                .quota_left_of_source(&site.name)
+                .copies().quota_left_of_source(&site.name)
                 .zip(quota)
                 .map(|(free_bytes, quota)| {
                     (
@@ -540,7 +540,7 @@ impl SiteHandler {
             .host
             .views()
             .compute
-            .points_from_site(server)
+            .sites().points_from_site(server)
             .any(|recovery_point| recovery_point.id == point);
         let mut bytes = arrival.bytes;
         // An earlier attempt has left the snapshot in the pool, and its size must still be counted.
@@ -563,7 +563,7 @@ impl SiteHandler {
             .host
             .views()
             .compute
-            .point_bypassed_by(server, arrival.base)
+            .copies().point_bypassed_by(server, arrival.base)
             .is_some();
         if has_bypassed && !is_recorded {
             self.engines
@@ -613,14 +613,14 @@ impl SiteHandler {
         let mut last_keep_alive = Instant::now();
         let mut requested_at_revision = None;
         while began.elapsed() < SNAPSHOT_TIMEOUT {
-            let revision = Some(self.engines.host.views().compute.revision());
+            let revision = Some(self.engines.host.views().compute.inventory().revision());
             if std::mem::replace(&mut requested_at_revision, revision) != revision {
                 self.engines.report_remote(wanted.clone()).await?;
             }
             {
                 let compute = &self.engines.host.views().compute;
-                let server_with_snapshot = compute.server(server).filter(|local_server| {
-                    compute.point(server, point, &local_server.place).is_some()
+                let server_with_snapshot = compute.inventory().server(server).filter(|local_server| {
+                    compute.inventory().point(server, point, &local_server.place).is_some()
                 });
                 if let Some(local_server) = server_with_snapshot {
                     return Ok(transfer_of(

@@ -144,7 +144,7 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .site(name)
+            .sites().site(name)
             .map(|state| state.site.clone());
         let connection_details = site.and_then(|site| match site.role {
             SiteRole::Target(address) => Some((address, site.id, site.key, site.pin?)),
@@ -173,7 +173,7 @@ impl EngineHost {
         offer: SiteRequest,
     ) -> Result<Transfer, Problem> {
         let target = self.site_target(site).await?;
-        if !self.host.views().compute.returned_from(site).is_empty() {
+        if !self.host.views().compute.sites().returned_from(site).is_empty() {
             // The site accepts no replica of a server until it has learned of the server's
             // failback.
             self.poll_site(site).await?;
@@ -183,7 +183,7 @@ impl EngineHost {
             let views = self.host.views();
             views
                 .compute
-                .report_for_sites(&views.accounts, transfer.epoch_token.server)
+                .sites().report_for_sites(&views.accounts, transfer.epoch_token.server)
         };
         self.exchange_server_states(site, vec![reported]).await?;
         let connect = || async {
@@ -249,7 +249,7 @@ impl EngineHost {
     pub(in crate::runtime::compute) async fn poll_site(&self, site: &str) -> Result<(), Problem> {
         let (open, done) = {
             let compute = &self.host.views().compute;
-            (compute.failbacks_from(site), compute.returned_from(site))
+            (compute.failover().failbacks_from(site), compute.sites().returned_from(site))
         };
         let request = SiteRequest::Status {
             open,
@@ -266,17 +266,17 @@ impl EngineHost {
         let (taken_over, has_changed) = {
             let compute = &self.host.views().compute;
             let is_own =
-                |id: &ServerId| compute.server(*id).is_some() || compute.keeps_id_on_undelete(*id);
+                |id: &ServerId| compute.inventory().server(*id).is_some() || compute.customers().keeps_id_on_undelete(*id);
             let known_servers =
                 taken_over.map(|servers| Vec::from_iter(servers.into_iter().filter(is_own)));
             let has_nothing_to_record = known_servers == Ok(Vec::new())
                 && done.is_empty()
                 && compute
-                    .site(site)
+                    .sites().site(site)
                     .is_some_and(|state| state.problem.is_none())
                 && compute
-                    .servers()
-                    .all(|server| compute.taken_over_by(server.id).is_none());
+                    .inventory().servers()
+                    .all(|server| compute.sites().taken_over_by(server.id).is_none());
             (known_servers, !has_nothing_to_record)
         };
         if has_changed {
@@ -311,9 +311,9 @@ impl EngineHost {
     async fn record_power_states_at_site(&self, site: &str) {
         let has_taken_over_any = {
             let compute = &self.host.views().compute;
-            compute.servers().any(|server| {
+            compute.inventory().servers().any(|server| {
                 compute
-                    .taken_over_by(server.id)
+                    .sites().taken_over_by(server.id)
                     .is_some_and(|takeover| takeover.site == site)
             })
         };
@@ -328,7 +328,7 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .unrecorded_from_site(site, &servers);
+            .sites().unrecorded_from_site(site, &servers);
         if !changes.is_empty() {
             drop(
                 self.report_remote(RemoteReport::PowerAtSite {

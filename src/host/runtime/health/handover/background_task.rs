@@ -45,7 +45,7 @@ impl BackgroundTask for HandoverTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.stores.host);
         let now = host.clocks.now().monotonic;
-        let revision = host.views().compute.revision();
+        let revision = host.views().compute.inventory().revision();
         if revision != self.last_poll.0 || self.last_poll.1 <= now {
             let pause = self.poll(now).await;
             self.prune_metrics(now).await;
@@ -114,14 +114,14 @@ impl HandoverTask {
                 .filter(|row| row.state == HostState::Active)
                 .map(|row| row.host);
             let others = active.filter(|host| {
-                *host != local_host && compute.host(*host).is_some() && !compute.is_away(*host)
+                *host != local_host && compute.inventory().host(*host).is_some() && !compute.inventory().is_away(*host)
             });
             phone_states.track_arrivals(compute, local_host, now);
             let arrived = copies.detect_arrivals(compute, local_host);
             let others = Vec::from_iter(others);
             let files = copies.due_requests(compute, local_host, &others, now);
             let is_moving =
-                !arrived.is_empty() || compute.open_tasks().any(|task| task.changes_host());
+                !arrived.is_empty() || compute.inventory().open_tasks().any(|task| task.changes_host());
             (
                 arrived,
                 phone_states.due(compute, local_host, &others, now),
@@ -208,7 +208,7 @@ impl HandoverTask {
                     .host
                     .views()
                     .compute
-                    .server(file_selection.server)
+                    .inventory().server(file_selection.server)
                     .is_some_and(|server| server.place.host == local_host);
                 let stored = stores.store_response(peer, response).and_then(|()| {
                     if is_local_server {
@@ -235,8 +235,8 @@ impl HandoverTask {
         let cluster = self.stores.host.cluster();
         let servers = {
             let compute = &host.views().compute;
-            let restorable = compute.kept_servers().map(|kept| &kept.server);
-            BTreeSet::from_iter(compute.servers().chain(restorable).map(|server| server.id))
+            let restorable = compute.customers().kept_servers().map(|kept| &kept.server);
+            BTreeSet::from_iter(compute.inventory().servers().chain(restorable).map(|server| server.id))
         };
         let previous_servers = std::mem::replace(&mut self.known_servers, servers.clone());
         let is_full_prune =

@@ -24,7 +24,7 @@ pub(super) fn host_to_copy_from(
     } else {
         &server.place
     };
-    Some(place.host).filter(|host| *host != local_host && !compute.is_away(*host))
+    Some(place.host).filter(|host| *host != local_host && !compute.inventory().is_away(*host))
 }
 
 /// How often this host polls for another host's server; `None` if that server cannot come here.
@@ -34,7 +34,7 @@ pub(super) fn poll_interval(
     server: &Server,
 ) -> Option<Duration> {
     let mut moves = compute
-        .open_tasks()
+        .inventory().open_tasks()
         .filter(|task| task.server() == Some(server.id) && task.changes_host());
     if server.place.host == local_host {
         None
@@ -42,7 +42,7 @@ pub(super) fn poll_interval(
         Some(REQUEST_INTERVAL_DURING_MOVE)
     } else {
         compute
-            .recoveries(server)
+            .inventory().recoveries(server)
             .any(|recovery| recovery.host == local_host)
             .then_some(REQUEST_INTERVAL)
     }
@@ -56,7 +56,7 @@ pub(super) fn is_copy_holder(compute: &Compute, host: HostId, server: &Server) -
         (server.id, host).hash(&mut hasher);
         hasher.finish()
     };
-    let sharing = || compute.sharing_hosts(server).map(|recovery| recovery.host);
+    let sharing = || compute.inventory().sharing_hosts(server).map(|recovery| recovery.host);
     match poll_interval(compute, host, server) {
         Some(REQUEST_INTERVAL) if sharing().any(|host_id| host_id == host) => {
             sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_COPY_HOLDERS

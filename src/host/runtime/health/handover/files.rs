@@ -64,10 +64,10 @@ impl Copies {
         compute: &Compute,
         local_host: HostId,
     ) -> Vec<(ServerId, HostId)> {
-        self.servers.retain(|id, _| compute.server(*id).is_some());
-        self.copied.retain(|id, _| compute.server(*id).is_some());
+        self.servers.retain(|id, _| compute.inventory().server(*id).is_some());
+        self.copied.retain(|id, _| compute.inventory().server(*id).is_some());
         let mut arrived = Vec::new();
-        for server in compute.servers() {
+        for server in compute.inventory().servers() {
             let entry = self
                 .servers
                 .entry(server.id)
@@ -92,7 +92,7 @@ impl Copies {
     ) -> BTreeMap<HostId, Vec<FileSelection>> {
         let mut due = Vec::new();
         let initial_state = SyncState::default();
-        for server in compute.servers() {
+        for server in compute.inventory().servers() {
             let is_local_server = server.place.host == local_host;
             let should_ask = |host: &&HostId| {
                 if is_local_server {

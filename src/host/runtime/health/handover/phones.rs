@@ -49,7 +49,7 @@ pub(crate) fn export(
     for id in servers {
         let (addresses, left) = {
             let compute = &host.views().compute;
-            let Some(server) = compute.server(*id) else {
+            let Some(server) = compute.inventory().server(*id) else {
                 continue;
             };
             let may_inherit =
@@ -100,7 +100,7 @@ impl PhoneStateCache {
     pub(super) fn track_arrivals(&mut self, compute: &Compute, local_host: HostId, now: Duration) {
         let local_servers = || {
             compute
-                .servers()
+                .inventory().servers()
                 .filter(|server| server.place.host == local_host)
         };
         let is_new = |server: &&Server| {
@@ -135,7 +135,7 @@ impl PhoneStateCache {
         }
         self.local_servers = Some(local_servers().map(|server| server.id).collect());
         self.states.retain(|id, state| {
-            let Some(server) = compute.server(*id) else {
+            let Some(server) = compute.inventory().server(*id) else {
                 state.arrived_at = None;
                 return !state.bytes.is_empty()
                     && now < *state.removed_at.get_or_insert(now) + REMOVED_STATE_RETENTION;
@@ -159,7 +159,7 @@ impl PhoneStateCache {
                     .addresses
                     .iter()
                     .any(|address| addresses.contains(address))
-                && (state.removed_at.is_some() || compute.server(**id).is_none())
+                && (state.removed_at.is_some() || compute.inventory().server(**id).is_none())
         };
         self.states
             .iter()
@@ -225,7 +225,7 @@ impl PhoneStateCache {
             self.awaits_state_of(server.id)
                 || (server.is_on && poll_interval(compute, local_host, server).is_some_and(is_old))
         };
-        let mut due = Vec::from_iter(compute.servers().filter(is_due));
+        let mut due = Vec::from_iter(compute.inventory().servers().filter(is_due));
         due.sort_by_key(|server| (!self.awaits_state_of(server.id), asked_at(server)));
         for (host, server) in due
             .into_iter()
@@ -264,8 +264,8 @@ impl PhoneStateCache {
 
 /// How long a server that has arrived waits for the last answer.
 fn last_answer_timeout(compute: &Compute, local_host: HostId, id: ServerId) -> Duration {
-    let arrival = compute.last_move_of(id);
-    let Some(server) = compute.server(id) else {
+    let arrival = compute.inventory().last_move_of(id);
+    let Some(server) = compute.inventory().server(id) else {
         return Duration::ZERO;
     };
     match host_to_copy_from(compute, local_host, server) {

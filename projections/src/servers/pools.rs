@@ -1,0 +1,51 @@
+//! The rules that change a pool. Its removal erases the deleted servers that it keeps.
+
+use log_format::event::{PoolChange, PoolRef, Privilege, PurgeCause, RecoveryPoint, TaskKind};
+
+use super::Rules;
+use crate::decide::Refused;
+use crate::inventory::{Decided, MAX_PURGED_WITH_POOL, check_disks, check_pool_size};
+
+impl Rules<'_> {
+    pub(crate) fn change_pool(self, place: PoolRef, change: PoolChange) -> Decided {
+        self.base.rights.require(Privilege::StorageEdit)?;
+        self.base.require_pool(&place)?;
+        let mut events = Vec::new();
+        match (&change, self.copies().use_of_pool(&place)) {
+            (PoolChange::Grow(bytes), _) => check_pool_size("to", *bytes)?,
+            (PoolChange::Scrub, _) => self.base.require_no_disk_task(&place)?,
+            (PoolChange::Replace { old, new }, _) => {
+                check_disks(old, new).and_then(|()| self.base.require_no_disk_task(&place))?;
+            }
+            (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
+            (PoolChange::Remove, None) => events = self.purge_all_in(&place)?,
+        }
+        Ok([
+            events,
+            self.base
+                .start_task(None, place, TaskKind::ChangePool(change))?,
+        ]
+        .concat())
+    }
+
+    /// Purges the deleted servers in a pool that is being removed.
+    fn purge_all_in(self, place: &PoolRef) -> Decided {
+        let is_kept_in_pool = |point: &RecoveryPoint| {
+            point.place == *place && self.copies().is_kept_for_undelete(point)
+        };
+        let kept_in_pool = self.customers().kept_servers().filter(|kept| {
+            self.inventory()
+                .points_of(kept.server.id)
+                .iter()
+                .any(is_kept_in_pool)
+        });
+        let kept_in_pool = Vec::from_iter(kept_in_pool);
+        if kept_in_pool.len() > MAX_PURGED_WITH_POOL {
+            return Err(Refused::InUse(place.pool.clone(), "deleted servers"));
+        }
+        let purged = kept_in_pool
+            .into_iter()
+            .map(|kept| self.purge(kept, PurgeCause::Asked));
+        Ok(purged.collect::<Result<Vec<_>, _>>()?.concat())
+    }
+}
