@@ -7,6 +7,7 @@
 )]
 
 mod imports;
+mod module;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -225,6 +226,62 @@ fn a_circle_of_folders_is_found_also_through_the_root() {
 }
 
 #[test]
+fn breaches_of_an_order_are_found() {
+    let breaches = |text: &str| {
+        let mut modules = Modules::default();
+        modules.add(
+            &[""; 0],
+            "mod low; mod mid; mod top; pub use top::Top as Last;",
+        );
+        modules.add(&["low"], "pub struct Low;");
+        modules.add(
+            &["mid"],
+            "mod deep; #[cfg(test)] mod samples; use crate::low::Low; struct Mid;",
+        );
+        modules.add(&["mid", "deep"], text);
+        modules.add(&["mid", "samples"], "use crate::top::Top;");
+        modules.add(&["top"], "use crate::mid::Mid; pub struct Top;");
+        modules.breaches_of_order(&["low", "mid", "top"])
+    };
+    for text in [
+        "use crate::{low::Low, top::Top};",
+        "use crate::Last;",
+        "fn f(all: Vec<super::super::top::Top>) {}",
+        "fn f() { assert!(matches!(g(), crate::top::Top)); }",
+        "m! { use crate::{low::Low, top::Top}; }",
+        "#[cfg(test)] fn f() {} use crate::top::Top;",
+    ] {
+        assert_eq!(breaches(text), ["mid::deep uses top::Top"], "{text}");
+    }
+    for text in [
+        "impl crate::low::Low {}",
+        "use crate::low; impl low::Low {}",
+        "use super::Low as Other; impl Other {}",
+    ] {
+        assert_eq!(
+            breaches(text),
+            ["mid::deep adds methods to low::Low"],
+            "{text}"
+        );
+    }
+    for text in [
+        "use super::Mid; impl Mid {} struct Low; impl Low {}",
+        "impl From<u8> for crate::low::Low {}",
+        "#[cfg(test)] impl crate::low::Low {}",
+        "#[cfg(test)] mod checks { use crate::top::Top; }",
+    ] {
+        assert_eq!(breaches(text), [""; 0], "{text}");
+    }
+
+    let mut modules = Modules::default();
+    modules.add(&["new"], "");
+    assert_eq!(
+        modules.breaches_of_order(&[]),
+        ["new has no place in the order"]
+    );
+}
+
+#[test]
 fn the_integration_tests_give_each_dependency_all_its_features() {
     let with_features = |selection: &str| {
         let tree = cargo(&format!(
@@ -269,6 +326,7 @@ fn circles_of_imports_are_found() {
         "use super::one::One;",
         "use crate::a::{one::One as Other};",
         "fn f() { crate::a::one::f() }",
+        "fn f() { assert!(g(crate::a::one::f())) }",
     ] {
         let found = circles(&[root, (one, "use super::two::{x::Y, Two};"), (two, back)]);
         assert_eq!(found, ["a::one -> a::two -> a::one"], "{back}");

@@ -6,7 +6,7 @@ use proc_macro2::{TokenStream, TokenTree};
 use syn::visit::{self, Visit};
 use syn::{Expr, FnArg, Pat, Type};
 
-use super::syntax::rust_files;
+use super::syntax::{rust_files, words_of};
 
 /// Words that the API and stored formats still use, each with the word for it in the code.
 const RETIRED_WORDS: &[(&str, &str)] = &[
@@ -113,7 +113,9 @@ fn retired_words(tokens: TokenStream) -> Vec<(String, &'static str)> {
                 if !is_iterator_method && !EXEMPT_IDENTIFIERS.contains(&identifier.as_str()) {
                     let words = words_of(&identifier);
                     for (retired, better) in RETIRED_WORDS {
-                        if words.iter().any(|word| word == retired) {
+                        let is_retired =
+                            |word: &String| word.trim_end_matches(char::is_numeric) == *retired;
+                        if words.iter().any(is_retired) {
                             found.push((identifier.clone(), *better));
                         }
                     }
@@ -124,20 +126,6 @@ fn retired_words(tokens: TokenStream) -> Vec<(String, &'static str)> {
         follows_dot = matches!(&token, TokenTree::Punct(sign) if sign.as_char() == '.');
     }
     found
-}
-
-/// The words of an identifier in any case: `MaxCount` and `MAX_COUNT` have `max` and `count`.
-fn words_of(identifier: &str) -> Vec<String> {
-    let mut snake_case = String::new();
-    let mut follows_small_letter = false;
-    for letter in identifier.chars() {
-        if follows_small_letter && !letter.is_lowercase() {
-            snake_case.push('_');
-        }
-        snake_case.push(letter.to_ascii_lowercase());
-        follows_small_letter = letter.is_lowercase();
-    }
-    snake_case.split('_').map(str::to_owned).collect()
 }
 
 fn packed_forms(file: &syn::File) -> Vec<String> {

@@ -19,7 +19,7 @@ use syn::punctuated::Punctuated;
 use syn::visit::{self, Visit};
 use syn::{Attribute, Expr, Fields, Ident, Lit, Meta, Token};
 
-use super::syntax::rust_files;
+use super::syntax::{rust_files, words_of};
 use super::tidy::workspace_root;
 
 /// The enums of commands are sent only as bincode, which has no names.
@@ -207,14 +207,7 @@ fn in_case(variant: &Ident, case: Option<&str>) -> String {
         Some("kebab-case") => "-",
         Some(other) => panic!("this test does not know the case {other:?}"),
     };
-    let mut name = String::new();
-    for letter in variant.to_string().chars() {
-        if letter.is_uppercase() && !name.is_empty() {
-            name.push_str(separator);
-        }
-        name.push(letter.to_ascii_lowercase());
-    }
-    name
+    words_of(&variant.to_string()).join(separator)
 }
 
 /// The names in `name = value`, `"name" = value` and `%name`, up to the message.

@@ -10,7 +10,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use proc_macro2::{TokenStream, TokenTree};
+use syn::visit::{self, Visit};
+use syn::{Expr, Lit};
+
 use super::files::files;
+use super::syntax::{rust_files, track_conditions};
 
 /// Extensions of hand-written text other than code.
 const TEXT: &[&str] = &["md", "toml", "txt", "html"];
@@ -139,55 +144,78 @@ fn no_merge_conflict_is_left() {
     );
 }
 
-/// Names of planted defects behind their `#[cfg(bug = "name")]`, and a finding for each defect
-/// without it.
-fn planted(text: &str) -> (Vec<String>, Vec<Finding>) {
-    let mut names = Vec::new();
-    let mut loose = Vec::new();
-    let lines: Vec<&str> = text.lines().map(str::trim).collect();
-    let call = concat!("planted", "::is_on(\"");
-    for (at, line) in lines.iter().enumerate() {
-        let Some(name) = line
-            .split(call)
-            .nth(1)
-            .and_then(|rest| rest.split('"').next())
-        else {
-            continue;
-        };
-        let gate = format!("#[cfg(bug = \"{name}\")]");
-        // The attribute is up to eight lines above: the statement that it gates may have several
-        // lines.
-        let is_gated = lines[at.saturating_sub(8)..at].contains(&gate.as_str());
-        if is_gated {
-            names.push(name.to_owned());
+/// The defects that the code asks for with `planted::is_on("name")`.
+#[derive(Default)]
+struct PlantedDefects {
+    conditions: Vec<String>,
+    /// Those behind their own `#[cfg(bug = "name")]`.
+    gated: BTreeSet<String>,
+    ungated: Vec<String>,
+}
+
+impl PlantedDefects {
+    fn of(file: &syn::File) -> Self {
+        let mut defects = Self::default();
+        defects.visit_file(file);
+        defects
+    }
+
+    fn record(&mut self, name: String) {
+        if self.conditions.contains(&format!("bug={name:?}")) {
+            self.gated.insert(name);
         } else {
-            loose.push(Finding {
-                line: at + 1,
-                what: format!("{name} is in every build"),
-            });
+            self.ungated.push(name);
         }
     }
-    (names, loose)
+
+    fn search_tokens(&mut self, tokens: TokenStream) {
+        let mut follows_is_on = false;
+        for token in tokens {
+            if let TokenTree::Group(group) = &token {
+                if follows_is_on && let Ok(name) = syn::parse2::<syn::LitStr>(group.stream()) {
+                    self.record(name.value());
+                }
+                self.search_tokens(group.stream());
+            }
+            follows_is_on = matches!(&token, TokenTree::Ident(name) if name == "is_on");
+        }
+    }
+}
+
+impl Visit<'_> for PlantedDefects {
+    track_conditions!();
+
+    fn visit_expr_call(&mut self, call: &syn::ExprCall) {
+        // The call's own attributes come first, since they may be its gate.
+        visit::visit_expr_call(self, call);
+        if let Expr::Path(function) = &*call.func
+            && function.path.segments.last().unwrap().ident == "is_on"
+            && let Some(Expr::Lit(argument)) = call.args.first()
+            && let Lit::Str(name) = &argument.lit
+        {
+            self.record(name.value());
+        }
+    }
+
+    fn visit_macro(&mut self, call: &syn::Macro) {
+        self.search_tokens(call.tokens.clone());
+    }
 }
 
 #[test]
 fn planted_defects_are_gated_and_listed() {
     let root = workspace_root();
-    let mut paths = Vec::new();
-    files(&root, CODE, &mut paths);
     let mut found = BTreeSet::new();
     let mut problems = Vec::new();
-    for path in paths
-        .into_iter()
-        .filter(|path| path.extension().is_some_and(|ending| ending == "rs"))
-    {
-        let (names, loose) = planted(&fs::read_to_string(&path).expect("read a source file"));
-        found.extend(names);
-        problems.extend(
-            loose
-                .into_iter()
-                .map(|finding| format!("{}: {finding:?}", path.display())),
-        );
+    for file in rust_files() {
+        if !file.text.contains("planted::is_on") {
+            continue;
+        }
+        let defects = PlantedDefects::of(&file.parse());
+        found.extend(defects.gated);
+        for name in defects.ungated {
+            problems.push(format!("{}: {name} is in every build", file.path));
+        }
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     let list =
@@ -202,15 +230,24 @@ fn planted_defects_are_gated_and_listed() {
 
 #[test]
 fn an_ungated_defect_is_found() {
-    let call = concat!("if log_format::planted", "::is_on(\"a\") {");
-    assert_eq!(
-        planted(&format!("#[cfg(bug = \"a\")]\n{call}\n")),
-        (vec!["a".to_owned()], Vec::new())
-    );
-    assert_eq!(
-        planted(&format!("#[cfg(bug = \"b\")]\n{call}\n")).1.len(),
-        1
-    );
+    let defects = |body: &str| {
+        let file = syn::parse_file(&format!("fn f() {{ {body} }}")).unwrap();
+        PlantedDefects::of(&file)
+    };
+    for body in [
+        r#"#[cfg(bug = "a")] if planted::is_on("a") {}"#,
+        r#"#[cfg(bug = "a")] let all = vec![g(planted::is_on("a"))];"#,
+    ] {
+        assert_eq!(Vec::from_iter(defects(body).gated), ["a"], "{body}");
+        assert_eq!(defects(body).ungated, [""; 0], "{body}");
+    }
+    for body in [
+        r#"#[cfg(bug = "b")] if planted::is_on("a") {}"#,
+        r#"#[cfg(bug = "a")] g(); if planted::is_on("a") {}"#,
+        r#"assert!(planted::is_on("a"));"#,
+    ] {
+        assert_eq!(defects(body).ungated, ["a"], "{body}");
+    }
 }
 
 #[test]

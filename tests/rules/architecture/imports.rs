@@ -1,17 +1,13 @@
-//! Reads what the modules of a folder import from each other.
-//!
-//! It knows as much of Rust as that needs: comments, strings, `use` trees, paths in code, inline
-//! modules. Macros that make paths are beyond it.
+//! Finds circles among the modules of a package, and uses that run against their order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// A module's place, from the crate's root on: `["runtime", "firewall", "worker"]`.
-type ModulePath = Vec<String>;
+use super::module::{Module, ModulePath};
 
 /// The source files of a module and everything below it, by place.
 #[derive(Debug, Default)]
-pub(super) struct Modules(BTreeMap<ModulePath, Vec<String>>);
+pub(super) struct Modules(BTreeMap<ModulePath, Module>);
 
 impl Modules {
     /// Reads `source/name.rs` and the folder `source/name`.
@@ -42,7 +38,7 @@ impl Modules {
         } else {
             path.with_extension("")
         };
-        for name in Vec::from_iter(children(&self.0[&place]).into_iter().map(str::to_owned)) {
+        for name in self.0[&place].children.clone() {
             let files = [
                 folder.join(&name).with_extension("rs"),
                 folder.join(&name).join("mod.rs"),
@@ -57,10 +53,10 @@ impl Modules {
 
     /// Adds a module's text; `place` is its path from the crate's root on.
     pub(super) fn add(&mut self, place: &[impl ToString], text: &str) {
-        self.0.insert(
-            place.iter().map(ToString::to_string).collect(),
-            tokens(text),
-        );
+        let place = ModulePath::from_iter(place.iter().map(ToString::to_string));
+        let file = syn::parse_file(text).unwrap_or_else(|error| panic!("{place:?}: {error}"));
+        let module = Module::read(&place, &file);
+        self.0.insert(place, module);
     }
 
     /// Circles of imports between files, then between what stands directly below the first module,
@@ -68,11 +64,8 @@ impl Modules {
     pub(super) fn circles(&self) -> Vec<String> {
         let mut files: Graph = BTreeMap::new();
         let mut folders: Graph = BTreeMap::new();
-        for (place, tokens) in &self.0 {
-            for import in paths(tokens, place)
-                .iter()
-                .filter_map(|path| self.module_of(path))
-            {
+        for (place, module) in &self.0 {
+            for import in module.paths().filter_map(|path| self.module_of(path)) {
                 files
                     .entry(place.join("::"))
                     .or_default()
@@ -92,14 +85,14 @@ impl Modules {
     pub(super) fn circle_below(&self, top: &[&str]) -> Option<String> {
         let top = ModulePath::from_iter(top.iter().map(ToString::to_string));
         let child = |path: &[String]| path.strip_prefix(top.as_slice())?.first().cloned();
-        let passed_on = paths(&self.0[&top], &top).into_iter();
+        let passed_on = self.0[&top].paths();
         let origins = BTreeMap::from_iter(
-            passed_on.filter_map(|path| Some((path.last()?.clone(), child(&path)?))),
+            passed_on.filter_map(|path| Some((path.last()?.clone(), child(path)?))),
         );
         let mut folders: Graph = BTreeMap::new();
-        for (place, tokens) in &self.0 {
+        for (place, module) in &self.0 {
             let Some(from) = child(place) else { continue };
-            for to in paths(tokens, place).iter().filter_map(|path| child(path)) {
+            for to in module.paths().filter_map(|path| child(path)) {
                 let is_module = self
                     .0
                     .contains_key(&[top.clone(), vec![to.clone()]].concat());
@@ -112,6 +105,78 @@ impl Modules {
             }
         }
         circle(&folders)
+    }
+
+    /// What breaks the order of a package's top-level modules, in which each may use only those
+    /// before it: a use of a later module, and a module that the order lacks. So does an inherent
+    /// `impl` of another module's type, since its methods can be called without an import. Test
+    /// code is exempt.
+    pub(super) fn breaches_of_order(&self, order: &[&str]) -> Vec<String> {
+        let rank = |name: &String| order.iter().position(|listed| listed == name);
+        let mut found = BTreeSet::new();
+        for (place, module) in &self.0 {
+            let Some(top) = place.first() else { continue };
+            if self.is_test(place) {
+                continue;
+            }
+            let Some(own_rank) = rank(top) else {
+                found.insert(format!("{top} has no place in the order"));
+                continue;
+            };
+            let name = place.join("::");
+            for path in &module.product_paths {
+                let used = self.past_the_root(path);
+                if used.first().and_then(rank) > Some(own_rank) {
+                    found.insert(format!("{name} uses {}", used.join("::")));
+                }
+            }
+            for path in &module.extended_types {
+                let definition = self.definition(path);
+                if definition.len() > 1 && definition[0] != *top {
+                    found.insert(format!("{name} adds methods to {}", definition.join("::")));
+                }
+            }
+        }
+        Vec::from_iter(found)
+    }
+
+    /// Whether a module, or one above it, is compiled for tests only.
+    fn is_test(&self, place: &[String]) -> bool {
+        let Some((name, above)) = place.split_last() else {
+            return false;
+        };
+        let parent = self.0.get(above);
+        name == "tests"
+            || parent.is_some_and(|parent| parent.test_children.contains(name))
+            || self.is_test(above)
+    }
+
+    /// Where a path leads if the crate's root only passes its first name on.
+    fn past_the_root(&self, path: &[String]) -> ModulePath {
+        if self.module_of(path).is_some_and(Vec::is_empty)
+            && let Some(target) = self.imported_as(path)
+        {
+            return target;
+        }
+        path.to_vec()
+    }
+
+    /// Where an item is defined, however many modules pass it on by its name. The search ends at a
+    /// module that has it from a `*`.
+    fn definition(&self, path: &[String]) -> ModulePath {
+        match self.imported_as(path) {
+            Some(target) => self.definition(&target),
+            None => path.to_vec(),
+        }
+    }
+
+    /// The path with its imported name replaced by what that stands for, if it has one.
+    fn imported_as(&self, path: &[String]) -> Option<ModulePath> {
+        let place = self.module_of(path)?;
+        self.0[place].imports.iter().find_map(|(name, target)| {
+            let rest = path.strip_prefix(name.as_slice())?;
+            Some([target, rest].concat())
+        })
     }
 
     /// The module that a path leads to or into.
@@ -160,193 +225,4 @@ fn follow<'a>(
         done.insert(at);
     }
     None
-}
-
-/// Names, numbers, `::`, `->` and single signs; no comments, texts and lifetimes.
-fn tokens(text: &str) -> Vec<String> {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let mut found = Vec::new();
-    let mut rest = text;
-    while let Some(first) = rest.chars().next() {
-        let length = if rest.starts_with("//") {
-            rest.find('\n').unwrap_or(rest.len())
-        } else if rest.starts_with("/*") {
-            rest.find("*/").map_or(rest.len(), |end| end + 2)
-        } else if let Some(length) = literal(rest) {
-            length
-        } else if first == '\'' {
-            1 + rest[1..].find(|c| !is_word(c)).unwrap_or(rest.len() - 1)
-        } else if first.is_whitespace() {
-            first.len_utf8()
-        } else {
-            let length = match rest.find(|c| !is_word(c)) {
-                Some(0) if rest.starts_with("::") || rest.starts_with("->") => 2,
-                Some(0) => first.len_utf8(),
-                length => length.unwrap_or(rest.len()),
-            };
-            found.push(rest[..length].to_owned());
-            length
-        };
-        rest = &rest[length..];
-    }
-    found
-}
-
-/// The length of a string or character at the beginning of a text.
-fn literal(text: &str) -> Option<usize> {
-    let body = text.trim_start_matches(['b', 'c']);
-    let prefix = text.len() - body.len();
-    let raw = body
-        .strip_prefix('r')
-        .map(|raw| (raw, raw.len() - raw.trim_start_matches('#').len()));
-    if let Some((raw, marks)) = raw.filter(|(raw, marks)| raw[*marks..].starts_with('"')) {
-        let end = format!("\"{}", "#".repeat(marks));
-        let length = raw[marks + 1..]
-            .find(&end)
-            .map(|at| marks + 1 + at + end.len());
-        return Some(prefix + 1 + length.unwrap_or(raw.len()));
-    }
-    let quote = body.chars().next().filter(|quote| "\"'".contains(*quote))?;
-    let mut characters = body.char_indices().skip(1);
-    while let Some((at, character)) = characters.next() {
-        match character {
-            '\\' => drop(characters.next()),
-            _ if character == quote => return Some(prefix + at + 1),
-            // A lifetime: only one character, or an escape, stands between two of these.
-            _ if quote == '\''
-                && !body[at + character.len_utf8()..].starts_with('\'')
-                && !body.starts_with("'\\") =>
-            {
-                return None;
-            }
-            _ => {}
-        }
-    }
-    None
-}
-
-fn is_name(token: &str) -> bool {
-    token.starts_with(|c: char| c.is_alphabetic() || c == '_')
-}
-
-/// The modules that a module declares and that have files of their own.
-fn children(tokens: &[String]) -> BTreeSet<&str> {
-    let declared = tokens
-        .windows(3)
-        .filter(|found| found[0] == "mod" && found[2] == ";");
-    declared.map(|found| found[1].as_str()).collect()
-}
-
-/// Every path to something of this crate, from its root on, whether imported or written out.
-fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
-    let children = children(tokens);
-    let mut found = Vec::new();
-    let mut here = place.clone();
-    let mut depth = 0;
-    let mut inline = Vec::new();
-    let mut at = 0;
-    while let Some(token) = tokens.get(at) {
-        let before = at
-            .checked_sub(1)
-            .map_or("", |before| tokens[before].as_str());
-        match token.as_str() {
-            "{" => {
-                depth += 1;
-                if at > 1 && tokens[at - 2] == "mod" {
-                    here.push(before.to_owned());
-                    inline.push(depth);
-                }
-            }
-            "}" => {
-                if inline.pop_if(|opened| *opened == depth).is_some() {
-                    here.pop();
-                }
-                depth -= 1;
-            }
-            "use" => {
-                let length = tokens[at..]
-                    .iter()
-                    .position(|token| token == ";")
-                    .unwrap_or(tokens.len() - at);
-                let tree = &tokens[at + 1..at + length];
-                let imported = branches(tree).into_iter();
-                found.extend(imported.filter_map(|path| absolute(&path, &here, &children)));
-                at += length;
-            }
-            _ if is_name(token) && !["::", "in"].contains(&before) => {
-                let mut path = vec![token.clone()];
-                while tokens.get(at + 1).is_some_and(|next| next == "::")
-                    && let Some(next) = tokens.get(at + 2).filter(|next| is_name(next))
-                {
-                    path.push(next.clone());
-                    at += 2;
-                }
-                if path.len() > 1 {
-                    found.extend(absolute(&path, &here, &children));
-                }
-            }
-            _ => {}
-        }
-        at += 1;
-    }
-    found
-}
-
-/// The paths of a `use` tree: `a::{b, c::{self, d}}` has three.
-fn branches(tree: &[String]) -> Vec<ModulePath> {
-    let Some(open) = tree.iter().position(|token| token == "{") else {
-        let names = tree
-            .iter()
-            .take_while(|token| *token != "as")
-            .filter(|token| is_name(token));
-        return vec![names.cloned().collect()];
-    };
-    let stem: ModulePath = tree[..open]
-        .iter()
-        .filter(|token| is_name(token))
-        .cloned()
-        .collect();
-    let inner = &tree[open + 1..tree.len() - 1];
-    let inner = split(inner)
-        .into_iter()
-        .filter(|part| !part.is_empty())
-        .flat_map(branches);
-    inner
-        .map(|mut path| {
-            path.retain(|name| name != "self" || stem.is_empty());
-            [stem.clone(), path].concat()
-        })
-        .collect()
-}
-
-/// A path from the crate's root on; `None`: it leads to another crate, or to a name of this
-/// module's own.
-fn absolute(path: &[String], here: &ModulePath, children: &BTreeSet<&str>) -> Option<ModulePath> {
-    let (first, rest) = path.split_first()?;
-    match first.as_str() {
-        "crate" => Some(rest.to_vec()),
-        "self" => Some([here, rest].concat()),
-        "super" => {
-            let ups = path.iter().take_while(|name| *name == "super").count();
-            let above = here.get(..here.len().checked_sub(ups)?)?;
-            Some([above, &path[ups..]].concat())
-        }
-        child if children.contains(child) => Some([here, path].concat()),
-        _ => None,
-    }
-}
-
-/// The parts between commas that stand in no bracket.
-fn split(tokens: &[String]) -> Vec<&[String]> {
-    let mut depth = 0;
-    tokens
-        .split(|token| {
-            match token.as_str() {
-                "(" | "[" | "{" | "<" => depth += 1,
-                ")" | "]" | "}" | ">" => depth -= 1,
-                _ => {}
-            }
-            depth == 0 && token == ","
-        })
-        .collect()
 }
