@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api_types::routes::Permission;
 use http::HeaderMap;
 use log_format::event::{Credential, CredentialKind, Privilege};
 use projections::decide::{Accounts, ApiToken, Caller, Refused, Rights};
@@ -26,24 +27,6 @@ const PERSONAL_PATHS: [&str; 7] = [
     "/sessions",
     "/sites",
 ];
-
-/// What a caller needs for a route.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Permission {
-    /// No credentials are needed, for example to sign in.
-    Public,
-    /// Any credential: the route shows and changes only the caller's own data.
-    SignedIn,
-    Has(Privilege),
-    /// A privilege of protection, which a customer's user has for that customer's systems only.
-    HasInOwn(Privilege),
-    /// Issue one-time passwords, as the user of this host's command line.
-    UseHostShell,
-    /// Read the published blocklist. Configured subscriber networks need no credentials for it.
-    ReadPublishedFeed,
-    /// Read `/metrics`, for which monitoring has a token of its own.
-    ReadMetrics,
-}
 
 /// A credential whose secret was checked. A stream keeps it, to notice when its rights end.
 #[derive(Debug, Clone)]

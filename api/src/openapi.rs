@@ -1,36 +1,34 @@
-//! Writes `golden/openapi.json` from the route table, the derived schemas, and the files in
-//! `openapi/`, which are kept by hand. Only tests compile this; a host serves the golden file.
+//! Writes `golden/openapi.json` from the declarations in `api_types::routes`, the schemas of their
+//! types, and `openapi/shared.json`. Only tests compile this; a host serves the golden file.
 //!
 //! `make openapi` writes the file again. `docs/internals/console.md` explains the parts.
 
 #![expect(
     clippy::disallowed_methods,
-    reason = "reads the files kept by hand, and writes the golden one"
+    reason = "reads the file kept by hand, and writes the golden one"
 )]
 
 mod derived;
 mod layout;
 mod operation;
+mod parameters;
 mod released;
 
 use std::fs;
 
-use serde::de::DeserializeOwned;
+use api_types::routes::{self, PREFIX};
 use serde_json::{Map, Value, json};
 
-use self::operation::{OperationDocs, problem_response};
-use crate::routes::{PREFIX, routes};
+use self::operation::{operation, problem_response};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-
-/// The areas of the API. Each has a file in `openapi/operations/`.
-const AREAS: [&str; 4] = ["access", "cluster", "compute", "protection"];
 
 type Object = Map<String, Value>;
 
 /// The OpenAPI document of the code as it is now.
 pub(crate) fn document() -> Value {
-    let mut shared: Value = read_json_file("shared.json");
+    let shared = fs::read_to_string(format!("{ROOT}/openapi/shared.json")).unwrap();
+    let mut shared: Value = serde_json::from_str(&shared).unwrap();
     let mut components = shared["components"].take();
     for error in components["responses"]
         .as_object_mut()
@@ -50,26 +48,11 @@ pub(crate) fn document() -> Value {
 }
 
 fn paths(components: &Value) -> Value {
-    let mut described: Object = AREAS
-        .iter()
-        .flat_map(|area| read_json_file::<Object>(&format!("operations/{area}.json")))
-        .collect();
     let mut paths = json!({});
-    for route in routes() {
-        let name = format!("{} {}", route.method, route.path);
-        let entry = described
-            .remove(&name)
-            .unwrap_or_else(|| panic!("openapi/operations/ lacks {name}"));
-        let entry: OperationDocs = serde_json::from_value(entry)
-            .unwrap_or_else(|error| panic!("openapi/operations/, {name}: {error}"));
-        paths[route.path][route.method.as_str().to_lowercase()] =
-            entry.operation(route, components);
+    for route in routes::all() {
+        let method = route.info.method.as_str().to_lowercase();
+        paths[route.info.path][method] = operation(route, components);
     }
-    let unrouted = Vec::from_iter(described.keys());
-    assert!(
-        unrouted.is_empty(),
-        "openapi/operations/ has entries without a route: {unrouted:?}"
-    );
     paths
 }
 
@@ -85,9 +68,8 @@ fn schemas() -> Object {
     schemas
 }
 
-fn read_json_file<T: DeserializeOwned>(name: &str) -> T {
-    let text = fs::read_to_string(format!("{ROOT}/openapi/{name}")).unwrap();
-    serde_json::from_str(&text).unwrap_or_else(|error| panic!("openapi/{name}: {error}"))
+fn reference(kind: &str, name: &str) -> Value {
+    json!({ "$ref": format!("#/components/{kind}/{name}") })
 }
 
 #[test]

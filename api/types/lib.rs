@@ -19,6 +19,7 @@ pub mod cluster;
 pub mod compute;
 pub mod csv;
 pub mod protection;
+pub mod routes;
 pub mod token_text;
 
 use log_format::ids::LogIndex;

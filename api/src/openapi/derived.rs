@@ -1,44 +1,53 @@
 //! The schemas of the document, which come from the types of `api-types`.
 
-mod access;
-mod cluster;
-mod compute;
-mod protection;
-
+use api_types::access::Problem;
+use api_types::routes::{self, AddSchema};
+use log_format::event::Kind;
+use projections::mail_text::EXAMPLES;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
 use schemars::{Schema, SchemaGenerator};
 use serde_json::{Value, json};
 
-use super::Object;
+use super::{Object, reference};
 
-/// Adds the schema of one type, and those of its members.
-type AddSchema = fn(&mut SchemaGenerator) -> Schema;
+/// The types that are both a request and an answer, and are described as the answer.
+const DESCRIBED_AS_ANSWERS: [&str; 3] = ["AuditRetention", "FirewallSettings", "MailChoice"];
 
 /// All schemas by name. In a response every member is present, even if null; a request may omit
 /// members.
 pub(super) fn schemas() -> impl Iterator<Item = (String, Value)> {
-    let mut settings = SchemaSettings::draft2020_12().with_transform(RecursiveTransform(restyle));
-    settings.definitions_path = "/components/schemas".into();
-    let answers = [
-        access::ANSWERS,
-        cluster::ANSWERS,
-        compute::ANSWERS,
-        protection::ANSWERS,
-    ]
-    .concat();
-    let answers = definitions(settings.clone().for_serialize(), &answers);
-    let requests = [
-        access::REQUESTS,
-        cluster::REQUESTS,
-        compute::REQUESTS,
-        protection::REQUESTS,
-    ]
-    .concat();
-    let mut requests = definitions(settings.for_deserialize(), &requests);
+    let mut answers = Vec::from_iter(routes::all().map(|route| route.answer));
+    answers.push(SchemaGenerator::subschema_for::<Problem>);
+    let mut answers = definitions(settings().for_serialize(), &answers);
+    // The names of the examples belong to the code that writes mails.
+    answers.insert("MailExample".to_owned(), one_of(&EXAMPLES));
+    // An event's kind stays text elsewhere, so that a generated client reads newer kinds.
+    answers.insert("EventKind".to_owned(), one_of(&Kind::ALL.map(Kind::name)));
+
+    let described = DESCRIBED_AS_ANSWERS.map(|name| Some(reference("schemas", name)));
+    let mut requests = Vec::from_iter(routes::all().filter_map(|route| route.body));
+    requests.retain(|body| !described.contains(&reference_to(*body)));
+    let mut requests = definitions(settings().for_deserialize(), &requests);
     // Keep only one schema for a type that is the same in requests and responses.
     requests.retain(|name, schema| answers.get(name) != Some(schema));
     answers.into_iter().chain(requests)
+}
+
+/// The reference to a type's schema; `None` for an answer that is not JSON.
+pub(super) fn reference_to(add: AddSchema) -> Option<Value> {
+    let schema = add(&mut settings().into_generator());
+    schema.get("$ref").is_some().then(|| schema.to_value())
+}
+
+fn settings() -> SchemaSettings {
+    let mut settings = SchemaSettings::draft2020_12().with_transform(RecursiveTransform(restyle));
+    settings.definitions_path = "/components/schemas".into();
+    settings
+}
+
+fn one_of(words: &[&str]) -> Value {
+    json!({ "type": "string", "enum": words })
 }
 
 fn definitions(settings: SchemaSettings, types: &[AddSchema]) -> Object {

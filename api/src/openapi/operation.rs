@@ -1,13 +1,15 @@
-//! One operation of the document: what its `Route` says, and what `openapi/operations/` adds.
+//! One operation of the document, from the declaration of its route.
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use api_types::routes::{Audit, Declaration, ErrorCase, Permission, Reads, RouteInfo};
 use serde_json::{Value, json};
 
-use super::Object;
-use crate::authorize::Permission;
-use crate::routes::{Audit, Route};
+use super::derived::reference_to;
+use super::parameters::parameters;
+use super::reference;
+
+const JSON: &str = "application/json";
 
 /// The headers of an answer from the read models, each with its name in `components/headers`.
 const READ_HEADERS: [(&str, &str); 4] = [
@@ -17,199 +19,176 @@ const READ_HEADERS: [(&str, &str); 4] = [
     ("X-Behind", "Behind"),
 ];
 
-/// An entry of `openapi/operations/`. A string in place of an object names a component.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(super) struct OperationDocs {
-    operation_id: String,
-    summary: String,
-    reads: Option<Reads>,
-    /// Parameters beside those that the route implies.
-    #[serde(default)]
-    parameters: Vec<Value>,
-    /// Shared parameters that the route implies and its handler ignores.
-    #[serde(default)]
-    without_parameters: Vec<String>,
-    request_body: Option<Value>,
-    /// The successful responses, by status.
-    responses: Object,
-    /// The errors that differ from those that the route implies, by status. Null removes one.
-    #[serde(default)]
-    errors: Object,
+pub(super) fn operation(route: &Declaration, components: &Value) -> Value {
+    let mut operation = json!({
+        "operationId": operation_id(route),
+        "summary": route.summary.trim(),
+        "security": security(route.info.permission),
+    });
+    let parameters = parameters(route, components);
+    if !parameters.is_empty() {
+        operation["parameters"] = parameters.into();
+    }
+    if has_body(route) {
+        operation["requestBody"] = request_body(route);
+    }
+    operation["responses"] = json!(responses(route));
+    operation
 }
 
-/// Which states of the read models a handler can show.
-#[derive(Clone, Copy, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Reads {
-    Present,
-    Past,
+/// `addRole` for `ADD_ROLE`, unless the route has an id of its own.
+fn operation_id(route: &Declaration) -> String {
+    if let Some(id) = route.docs.operation_id {
+        return id.to_owned();
+    }
+    let mut id = String::new();
+    for word in route.name.split('_') {
+        let (capital, rest) = word.split_at(if id.is_empty() { 0 } else { 1 });
+        id.push_str(capital);
+        id.push_str(&rest.to_lowercase());
+    }
+    id
 }
 
-impl OperationDocs {
-    pub(super) fn operation(&self, route: &Route, components: &Value) -> Value {
-        let mut operation = json!({
-            "operationId": self.operation_id,
-            "summary": self.summary,
-            "security": security(route.permission),
-        });
-        let parameters = self.parameters(route, components);
-        if !parameters.is_empty() {
-            operation["parameters"] = parameters.into();
-        }
-        match &self.request_body {
-            Some(Value::String(schema)) => {
-                operation["requestBody"] =
-                    json!({ "required": true, "content": json_content(schema) });
-            }
-            Some(body) => operation["requestBody"] = body.clone(),
-            None => {}
-        }
-        operation["responses"] = json!(self.responses(route));
-        operation
-    }
+fn has_body(route: &Declaration) -> bool {
+    route.body.is_some() || !route.docs.body_media.is_empty()
+}
 
-    fn parameters(&self, route: &Route, components: &Value) -> Vec<Value> {
-        let is_own = |name: &str| {
-            self.parameters
-                .iter()
-                .any(|parameter| parameter["in"] == "path" && parameter["name"] == name)
-        };
-        let in_path = route
-            .path
-            .split('/')
-            .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
-        let in_path = in_path.filter(|name| !is_own(name)).map(|name| {
-            let mut shared = components["parameters"].as_object().unwrap().iter();
-            let found = shared.find(|(_, shared)| shared["in"] == "path" && shared["name"] == name);
-            let (key, _) =
-                found.unwrap_or_else(|| panic!("no parameter describes {name} in {}", route.path));
-            reference("parameters", key)
-        });
-        let documented = self
-            .parameters
-            .iter()
-            .map(|parameter| match parameter.as_str() {
-                Some(name) => reference("parameters", name),
-                None => parameter.clone(),
-            });
-        let mut implied = match self.reads {
-            None => vec![],
-            Some(Reads::Present) => vec!["MinIndex", "Consistency"],
-            Some(Reads::Past) => vec!["MinIndex", "Consistency", "At"],
-        };
-        let optional = [
-            (
-                "CsrfToken",
-                !route.method.is_safe() && accepts_session(route),
-            ),
-            ("IdempotencyKey", route.audit == Audit::Event),
-            ("OnlyPartition", route.is_by_customer),
-            ("Wait", route.can_wait),
-            ("AsOf", route.is_paged),
-            ("ConfirmHarm", route.names_harm),
-            ("IfUnchanged", route.takes_if_match()),
-        ];
-        for (name, applies) in optional {
-            if applies {
-                implied.push(name);
-            }
-        }
-        implied.retain(|name| {
-            !self
-                .without_parameters
-                .iter()
-                .any(|ignored| ignored == name)
-        });
-        in_path
-            .chain(documented)
-            .chain(
-                implied
-                    .into_iter()
-                    .map(|name| reference("parameters", name)),
-            )
-            .collect()
+fn request_body(route: &Declaration) -> Value {
+    let mut body = json!({ "required": !route.docs.is_body_optional });
+    if let Some(description) = route.docs.body_description {
+        body["description"] = description.into();
     }
+    let schema = route.body.and_then(reference_to);
+    body["content"] = content(route, route.docs.body_media, schema.as_ref());
+    body
+}
 
-    fn responses(&self, route: &Route) -> BTreeMap<&str, Value> {
-        let implied = self.implied_errors(route).into_iter();
-        let mut responses: BTreeMap<_, _> = implied
-            .map(|(status, name)| (status, reference("responses", name)))
-            .collect();
-        for (status, error) in &self.errors {
-            match error.as_str() {
-                Some(name) => responses.insert(status, reference("responses", name)),
-                None if error.is_null() => responses.remove(status.as_str()),
-                None => responses.insert(status, problem_response(error)),
-            };
-        }
-        for (status, response) in &self.responses {
-            let mut response = response.clone();
-            if let Some(schema) = response["content"].as_str() {
-                response["content"] = json_content(schema);
+/// The schema of each media type, or of JSON if none is named. `declared` is that of the route's
+/// type.
+fn content(route: &Declaration, media: &[&str], declared: Option<&Value>) -> Value {
+    let media = if media.is_empty() { &[JSON] } else { media };
+    let mut content = json!({});
+    for name in media {
+        content[*name]["schema"] = match (*name, declared) {
+            (JSON | "application/merge-patch+json", Some(schema)) => schema.clone(),
+            (JSON, None) => serde_json::from_str(route.docs.raw_json_schema.unwrap()).unwrap(),
+            _ if name.starts_with("text/") || name.ends_with("ndjson") => {
+                json!({ "type": "string" })
             }
-            if self.reads.is_some() && status == "200" {
-                for (header, name) in READ_HEADERS {
-                    response["headers"][header] = reference("headers", name);
-                }
-                if response["headers"]["ETag"].is_null() {
-                    response["headers"]["ETag"] = reference("headers", "ETag");
-                }
-            }
-            if route.can_wait && status == "202" {
-                response["headers"]["Location"] = reference("headers", "Location");
-            }
-            responses.insert(status, response);
-        }
-        responses
+            _ => json!({ "type": "string", "format": "binary" }),
+        };
     }
+    content
+}
 
-    /// Statuses with their names in `components/responses`.
-    fn implied_errors(&self, route: &Route) -> Vec<(&'static str, &'static str)> {
-        let forbidden = match (route.method.is_safe(), accepts_session(route)) {
-            (true, _) => "Forbidden",
-            (false, true) => "ForbiddenOrCrossSite",
-            (false, false) => "CrossSiteOrLocalOnly",
-        };
-        let unavailable = match self.reads {
-            None => "Unavailable",
-            Some(Reads::Present) => "NotConfirmed",
-            Some(Reads::Past) => "StillFolding",
-        };
-        let mut errors = vec![
-            ("400", "Unreadable"),
-            ("401", "Unauthenticated"),
-            ("403", forbidden),
-            ("404", "NotFound"),
-            ("421", "UnknownHost"),
-            ("500", "Internal"),
-            ("503", unavailable),
-        ];
-        if !route.method.is_safe() {
-            errors.extend([
-                ("409", "Refused"),
-                ("422", "InvalidField"),
-                ("429", "TooManyAttempts"),
-            ]);
-        }
-        if route.audit == Audit::Event {
-            errors.push(("507", "DiskLow"));
-        }
-        if route.takes_if_match() {
-            errors.push(("412", "ChangedMeanwhile"));
-        }
-        if route.is_paged {
-            errors.push(("409", "ListChanged"));
-        }
-        if self.request_body.is_some() {
-            errors.extend([
-                ("408", "IncompleteBody"),
-                ("413", "BodyTooLarge"),
-                ("415", "UnsupportedMediaType"),
-            ]);
-        }
-        errors
+fn responses(route: &Declaration) -> BTreeMap<u16, Value> {
+    let mut responses = BTreeMap::new();
+    for (status, name) in implied_errors(route) {
+        responses.insert(status, reference("responses", name));
     }
+    for error in route.docs.errors {
+        match *error {
+            ErrorCase::Never(status) => responses.remove(&status),
+            ErrorCase::Shared(status, name) => {
+                responses.insert(status, reference("responses", name))
+            }
+            ErrorCase::Described(status, text) => {
+                responses.insert(status, problem_response(&json!({ "description": text })))
+            }
+        };
+    }
+    let status = route.docs.answer.map_or(200, |answer| answer.status);
+    responses.insert(status, answer(route));
+    if let Some(other) = route.docs.other_answer {
+        let mut response = json!({ "description": other.description });
+        if let Some(name) = other.schema {
+            response["content"][JSON]["schema"] = reference("schemas", name);
+        }
+        responses.insert(other.status, response);
+    }
+    if route.docs.reads.is_some()
+        && let Some(response) = responses.get_mut(&200)
+    {
+        for (header, name) in READ_HEADERS {
+            response["headers"][header] = reference("headers", name);
+        }
+        if response["headers"]["ETag"].is_null() {
+            response["headers"]["ETag"] = reference("headers", "ETag");
+        }
+    }
+    if route.info.can_wait
+        && let Some(response) = responses.get_mut(&202)
+    {
+        response["headers"]["Location"] = reference("headers", "Location");
+    }
+    responses
+}
+
+fn answer(route: &Declaration) -> Value {
+    let description = match route.docs.answer {
+        Some(answer) => answer.description,
+        None if route.info.method.is_safe() => "The answer.",
+        None => "Done.",
+    };
+    let mut response = json!({ "description": description });
+    let schema = reference_to(route.answer);
+    if schema.is_some() || !route.docs.answer_media.is_empty() {
+        response["content"] = content(route, route.docs.answer_media, schema.as_ref());
+    }
+    if let Some((name, description)) = route.docs.answer_header {
+        response["headers"][name] =
+            json!({ "schema": { "type": "string" }, "description": description });
+    }
+    response
+}
+
+/// Statuses with their names in `components/responses`.
+fn implied_errors(declaration: &Declaration) -> Vec<(u16, &'static str)> {
+    let route = &declaration.info;
+    let forbidden = match (route.method.is_safe(), accepts_session(route)) {
+        (true, _) => "Forbidden",
+        (false, true) => "ForbiddenOrCrossSite",
+        (false, false) => "CrossSiteOrLocalOnly",
+    };
+    let unavailable = match declaration.docs.reads {
+        None => "Unavailable",
+        Some(Reads::Present) => "NotConfirmed",
+        Some(Reads::Past) => "StillFolding",
+    };
+    let mut errors = vec![
+        (400, "Unreadable"),
+        (401, "Unauthenticated"),
+        (403, forbidden),
+        (404, "NotFound"),
+        (421, "UnknownHost"),
+        (500, "Internal"),
+        (503, unavailable),
+    ];
+    if !route.method.is_safe() {
+        errors.extend([
+            (409, "Refused"),
+            (422, "InvalidField"),
+            (429, "TooManyAttempts"),
+        ]);
+    }
+    if route.audit == Audit::Event {
+        errors.push((507, "DiskLow"));
+    }
+    if route.takes_if_match() {
+        errors.push((412, "ChangedMeanwhile"));
+    }
+    if route.is_paged {
+        errors.push((409, "ListChanged"));
+    }
+    if has_body(declaration) {
+        errors.extend([
+            (408, "IncompleteBody"),
+            (413, "BodyTooLarge"),
+            (415, "UnsupportedMediaType"),
+        ]);
+    }
+    errors
 }
 
 /// The response of an error, from an object with its description.
@@ -234,17 +213,9 @@ fn security(permission: Permission) -> Value {
     }
 }
 
-fn accepts_session(route: &Route) -> bool {
+pub(super) fn accepts_session(route: &RouteInfo) -> bool {
     !matches!(
         route.permission,
         Permission::Public | Permission::UseHostShell
     )
-}
-
-fn json_content(schema: &str) -> Value {
-    json!({ "application/json": { "schema": reference("schemas", schema) } })
-}
-
-fn reference(kind: &str, name: &str) -> Value {
-    json!({ "$ref": format!("#/components/{kind}/{name}") })
 }

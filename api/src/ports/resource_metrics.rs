@@ -3,34 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use api_types::compute::HistoryStep;
 use futures_util::future::BoxFuture;
 use log_format::ids::{HostId, ServerId};
 use projections::plan::meter::OpenDays;
 use projections::readiness::HostMemory;
-use serde::{Deserialize, Serialize};
 
 use crate::dto::compute::{HostLoad, ServerFigures};
-
-/// The resolution of a history.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum HistoryStep {
-    /// One sample a minute, for a day.
-    #[default]
-    Minute,
-    /// One sample an hour, for 90 days.
-    Hour,
-}
-
-impl HistoryStep {
-    /// The length of one step.
-    pub const fn seconds(self) -> u32 {
-        match self {
-            Self::Minute => 60,
-            Self::Hour => 3_600,
-        }
-    }
-}
 
 /// What a host has measured in the last minute.
 #[derive(Debug, Clone, Default)]

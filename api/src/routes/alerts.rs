@@ -2,60 +2,39 @@
 
 use std::collections::BTreeMap;
 
-use api_types::cluster::PutSilence;
+use api_types::List;
+use api_types::access::Written;
+use api_types::cluster::{ClusterAlert, PutSilence};
+use api_types::routes::{self, AlertListQuery, JsonBody, UrlQuery};
 use http::StatusCode;
-use log_format::event::{Alert, AlertDismissed, AlertSilenced, Privilege, SubjectKind};
+use log_format::event::{Alert, AlertDismissed, AlertSilenced, SubjectKind};
 use log_format::ids::{HostId, ServerId};
 use projections::alerts::{self, AlertKind};
 use projections::decide::{CommandBody, Refused, Rights, quoted};
 use projections::read::ReadModels;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::compute::readiness::as_parameter_error;
 use super::compute::{find_host, find_server};
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
-use crate::authorize::Permission::SignedIn;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::dto::compute::ComputeView;
 use crate::dto::page;
 use crate::error::ApiError;
 use crate::ports::BackgroundTaskView;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/alerts", |call| Box::pin(list(call)))
-        .paged()
-        .needs(SignedIn)
-        .by_customer(),
-    Route::put("/alerts/{alert}/silence", |call| Box::pin(silence(call)))
-        .may(Privilege::HostOperate),
-    Route::delete("/alerts/{alert}/silence", |call| {
-        Box::pin(set_silence(call, 0))
-    })
-    .may(Privilege::HostOperate),
-    Route::post("/alerts/{alert}/dismissal", |call| Box::pin(dismiss(call)))
-        .may(Privilege::HostOperate),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_ALERTS, list),
+    bind!(routes::SILENCE_ALERT, silence),
+    bind!(routes::UNSILENCE_ALERT, |call| set_silence(call, 0)),
+    bind!(routes::DISMISS_ALERT, dismiss),
 ];
 
 /// The shortest prefix of an id that names an alert.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
 /// Each page evaluates the whole cluster again, so one page must fit an alert about every server.
 const MAX_ALERTS_PER_PAGE: usize = 5_000;
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Query {
-    all: bool,
-    ended: bool,
-    kind: String,
-    host: String,
-    #[serde(rename = "vps")]
-    server: String,
-    page: Option<usize>,
-    per: Option<usize>,
-}
 
 /// Refuses a parameter that names no kind of alert.
 pub(super) fn check_kind(parameter: &str, kind: &str) -> Result<(), ApiError> {
@@ -91,9 +70,12 @@ fn is_about_host(alert: &Alert, host: HostId) -> bool {
     alert.host == Some(host) && matches!(alert.subject.kind, SubjectKind::Host | SubjectKind::Pool)
 }
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<AlertListQuery>,
+) -> Result<Reply<List<ClusterAlert>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let Query {
+    let AlertListQuery {
         all,
         ended,
         kind,
@@ -101,7 +83,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         server,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let page = page::parse_up_to(MAX_ALERTS_PER_PAGE, page, per)?;
     let rights = call.rights()?;
     if server.split(',').nth(page::MAX_PER_PAGE).is_some() {
@@ -176,13 +158,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn silence(mut call: Call) -> Result<Response, ApiError> {
-    let PutSilence { seconds } = call.json().await?;
+async fn silence(mut call: Call, body: JsonBody<PutSilence>) -> Result<Reply<Written>, ApiError> {
+    let PutSilence { seconds } = call.json(body).await?;
     set_silence(call, seconds).await
 }
 
 /// Silences an alert. One that has ended can be silenced too, in case it returns.
-async fn set_silence(call: Call, seconds: u32) -> Result<Response, ApiError> {
+async fn set_silence(call: Call, seconds: u32) -> Result<Reply<Written>, ApiError> {
     let (alert, kind) = find_path_alert(&call)?;
     respond::written(
         StatusCode::OK,
@@ -195,7 +177,7 @@ async fn set_silence(call: Call, seconds: u32) -> Result<Response, ApiError> {
     )
 }
 
-async fn dismiss(call: Call) -> Result<Response, ApiError> {
+async fn dismiss(call: Call) -> Result<Reply<Written>, ApiError> {
     let (alert, kind) = find_path_alert(&call)?;
     respond::written(
         StatusCode::OK,

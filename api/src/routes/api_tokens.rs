@@ -2,73 +2,68 @@
 
 use std::cmp::Reverse;
 
-use api_types::access::{self, ApiTokenList, PostApiToken};
+use api_types::access::{self, ApiTokenList, PostApiToken, Written};
+use api_types::routes::{self, JsonBody, TokenListQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::Privilege::TokenAdmin;
 use log_format::event::{ApiTokenCreated, ApiTokensRevoked};
 use projections::decide::{CommandBody, MAX_API_TOKENS, Refused, User};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::auth::api_token;
-use crate::authorize::Permission::SignedIn;
 use crate::dto;
 use crate::dto::page;
 use crate::error::{ApiError, Code};
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/me/tokens", |call| {
-        Box::pin(list(call, Some(Call::own_user)))
-    })
-    .paged()
-    .needs(SignedIn),
-    Route::post("/me/tokens", |call| Box::pin(create(call, Call::own_user))).needs(SignedIn),
-    Route::delete("/me/tokens", |call| {
-        Box::pin(revoke_all(call, Call::own_user))
-    })
-    .needs(SignedIn),
-    Route::delete("/me/tokens/{token}", |call| {
-        Box::pin(revoke(call, Some(Call::own_user)))
-    })
-    .needs(SignedIn),
-    Route::get("/users/{user}/tokens", |call| {
-        Box::pin(list(call, Some(Call::path_user)))
-    })
-    .paged()
-    .may(TokenAdmin),
-    Route::post("/users/{user}/tokens", |call| {
-        Box::pin(create(call, Call::path_user))
-    })
-    .may(TokenAdmin),
-    Route::delete("/users/{user}/tokens", |call| {
-        Box::pin(revoke_all(call, Call::path_user))
-    })
-    .may(TokenAdmin),
-    Route::get("/tokens", |call| Box::pin(list(call, None)))
-        .paged()
-        .may(TokenAdmin),
-    Route::delete("/tokens/{token}", |call| Box::pin(revoke(call, None))).may(TokenAdmin),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_OWN_TOKENS, |call, query| list(
+        call,
+        query,
+        Some(Call::own_user)
+    )),
+    bind!(routes::CREATE_OWN_TOKEN, |call, body| create(
+        call,
+        body,
+        Call::own_user
+    )),
+    bind!(routes::REVOKE_OWN_TOKENS, |call| revoke_all(
+        call,
+        Call::own_user
+    )),
+    bind!(routes::REVOKE_OWN_TOKEN, |call| revoke(
+        call,
+        Some(Call::own_user)
+    )),
+    bind!(routes::LIST_USER_TOKENS, |call, query| list(
+        call,
+        query,
+        Some(Call::path_user)
+    )),
+    bind!(routes::CREATE_USER_TOKEN, |call, body| create(
+        call,
+        body,
+        Call::path_user
+    )),
+    bind!(routes::REVOKE_USER_TOKENS, |call| revoke_all(
+        call,
+        Call::path_user
+    )),
+    bind!(routes::LIST_TOKENS, |call, query| list(call, query, None)),
+    bind!(routes::REVOKE_ANY_TOKEN, |call| revoke(call, None)),
 ];
 
 /// Finds the user whose tokens a route is about.
 type FindOwner = fn(&Call) -> Result<User, ApiError>;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    #[serde(default)]
-    q: String,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list(mut call: Call, owner: Option<FindOwner>) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<TokenListQuery>,
+    owner: Option<FindOwner>,
+) -> Result<Reply<ApiTokenList>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let Query { q, page, per } = call.query()?;
+    let TokenListQuery { q, page, per } = call.query(query)?;
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
@@ -107,10 +102,14 @@ async fn list(mut call: Call, owner: Option<FindOwner>) -> Result<Response, ApiE
     })
 }
 
-async fn create(mut call: Call, owner: FindOwner) -> Result<Response, ApiError> {
+async fn create(
+    mut call: Call,
+    body: JsonBody<PostApiToken>,
+    owner: FindOwner,
+) -> Result<Reply<access::ApiTokenCreated>, ApiError> {
     call.rights()?.require_not_token()?;
     let owner = owner(&call)?;
-    let posted: PostApiToken = call.json().await?;
+    let posted: PostApiToken = call.json(body).await?;
     let write = call.idempotent_write()?;
     let ports = &call.app.ports;
     let (id, token) = api_token::generate_token(write.id, &ports.random)?;
@@ -158,7 +157,7 @@ fn add_token_limit_details(error: ApiError) -> ApiError {
     })
 }
 
-async fn revoke(call: Call, owner: Option<FindOwner>) -> Result<Response, ApiError> {
+async fn revoke(call: Call, owner: Option<FindOwner>) -> Result<Reply<Written>, ApiError> {
     let owner = owner.map(|find| find(&call)).transpose()?;
     let (token, user) = call.find_token(call.path_value("token"), owner.as_ref())?;
     let revoked = ApiTokensRevoked {
@@ -171,7 +170,7 @@ async fn revoke(call: Call, owner: Option<FindOwner>) -> Result<Response, ApiErr
     )
 }
 
-async fn revoke_all(call: Call, owner: FindOwner) -> Result<Response, ApiError> {
+async fn revoke_all(call: Call, owner: FindOwner) -> Result<Reply<Written>, ApiError> {
     let revoked = ApiTokensRevoked {
         user: owner(&call)?.person(),
         tokens: Vec::new(),

@@ -1,15 +1,15 @@
 //! The attack log: page by page, by source, and as a file.
 
-use api_types::protection::Attack;
-use log_format::event::Privilege;
+use api_types::List;
+use api_types::protection::{Attack, AttackSource};
+use api_types::routes::{self, AttackExportQuery, AttackListQuery, PageQuery, UrlQuery};
 use projections::read::{AttackOrder, Found};
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::attack_query::AttackQuery;
 use super::call::Call;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::dto::attack::{CSV_HEADING, attack, attack_source, write_csv};
 use crate::dto::page;
 use crate::error::ApiError;
@@ -17,30 +17,19 @@ use crate::error::ApiError;
 /// The number of attacks in one chunk of an export, which is about a quarter of a megabyte.
 const ROWS_PER_CHUNK: usize = 512;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/attacks", |call| Box::pin(list(call)))
-        .may_in_own(Privilege::SipRead)
-        .by_customer(),
-    Route::get("/attacks/sources", |call| Box::pin(sources(call)))
-        .may_in_own(Privilege::SipRead)
-        .by_customer(),
-    Route::get("/attacks/export", |call| Box::pin(export(call)))
-        .may_in_own(Privilege::SipRead)
-        .by_customer(),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_ATTACKS, list),
+    bind!(routes::LIST_ATTACK_SOURCES, sources),
+    bind!(routes::EXPORT_ATTACKS, export),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    sort: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<AttackListQuery>,
+) -> Result<Reply<List<Attack>>, ApiError> {
     let context = AttackQuery::begin_read(&mut call).await?;
     let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
-    let Query { sort, page, per } = call.query()?;
+    let AttackListQuery { sort, page, per } = call.query(query)?;
     let page = page::parse(page, per)?;
     let order = parse_order(sort.as_deref())?;
     let search = attacks
@@ -59,29 +48,18 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     ))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct SourcesQuery {
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn sources(mut call: Call) -> Result<Response, ApiError> {
+async fn sources(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<AttackSource>>, ApiError> {
     let context = AttackQuery::begin_read(&mut call).await?;
     let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
-    let SourcesQuery { page, per } = call.query()?;
+    let PageQuery { page, per } = call.query(query)?;
     let page = page::parse(page, per)?;
     let Found { items, total } = attacks
         .search_blocking(move |log, filter| log.by_source(filter, page))
         .await?;
     context.json(&attacks.list(items.iter().map(attack_source), total))
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ExportQuery {
-    format: Option<String>,
-    sort: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,7 +69,7 @@ enum Format {
 }
 
 /// Exports the attacks as of the start of the request, however long the client takes to read them.
-async fn export(mut call: Call) -> Result<Response, ApiError> {
+async fn export(mut call: Call, query: UrlQuery<AttackExportQuery>) -> Result<Response, ApiError> {
     let context = AttackQuery::begin_read(&mut call).await?;
     let AttackQuery {
         attacks,
@@ -101,7 +79,7 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
         attack_context,
         ..
     } = AttackQuery::take_from_call(&context, &mut call).await?;
-    let ExportQuery { format, sort } = call.query()?;
+    let AttackExportQuery { format, sort } = call.query(query)?;
     let (format, media_type) = match format.as_deref() {
         None | Some("csv") => (Format::Csv, "text/csv; charset=utf-8"),
         Some("json") => (Format::Json, "application/json"),

@@ -3,46 +3,38 @@
 mod export;
 mod search;
 
-use api_types::access::{AuditRecordList, AuditRetention, OldEvents, PutAuditRetention};
+use api_types::access::{AuditRecordList, AuditRetention, OldEvents, PutAuditRetention, Written};
+use api_types::routes::{self, AuditListQuery, JsonBody, UrlQuery};
 use http::StatusCode;
-use log_format::event::{Actor, AuditRetentionSet, OldEventsExpire, Privilege};
+use log_format::event::{Actor, AuditRetentionSet, OldEventsExpire};
 use log_format::ids::LogIndex;
 use projections::audit::{Found, Query};
 use projections::decide::CommandBody;
 use projections::read::SortOrder;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::{Audit, Route};
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::{past, respond};
 use crate::dto::page;
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/audit", |call| Box::pin(list(call))).may(Privilege::AuditRead),
-    Route::get("/audit/export", |call| Box::pin(export::open(call)))
-        .may(Privilege::AuditExport)
-        .audited(Audit::HostLog),
-    Route::get("/audit/retention", |call| Box::pin(retention(call))).may(Privilege::AuditRead),
-    Route::put("/audit/retention", |call| Box::pin(set_retention(call))).may(Privilege::AuditEdit),
-    Route::get("/audit/old-events", |call| Box::pin(old_events(call))).may(Privilege::AuditRead),
-    Route::delete("/audit/old-events", |call| {
-        Box::pin(expire_old_events(call))
-    })
-    .may(Privilege::AuditEdit),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_AUDIT, list),
+    bind!(routes::EXPORT_AUDIT, export::open),
+    bind!(routes::SHOW_AUDIT_RETENTION, retention),
+    bind!(routes::SET_AUDIT_RETENTION, set_retention),
+    bind!(routes::SHOW_OLD_EVENTS, old_events),
+    bind!(routes::EXPIRE_OLD_EVENTS, expire_old_events),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ListQuery {
-    per: Option<usize>,
-}
-
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    url_query: UrlQuery<AuditListQuery>,
+) -> Result<Reply<AuditRecordList>, ApiError> {
     let (context, query) = search::take_search_parameters(&mut call).await?;
-    let ListQuery { per } = call.query()?;
+    let AuditListQuery { per } = call.query(url_query)?;
     let query = Query {
         order: SortOrder::Descending,
         max_records: page::parse(None, per)?.take,
@@ -67,7 +59,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-async fn retention(mut call: Call) -> Result<Response, ApiError> {
+async fn retention(mut call: Call) -> Result<Reply<AuditRetention>, ApiError> {
     let context =
         ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time")
             .await?;
@@ -76,7 +68,7 @@ async fn retention(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-async fn old_events(mut call: Call) -> Result<Response, ApiError> {
+async fn old_events(mut call: Call) -> Result<Reply<OldEvents>, ApiError> {
     let context =
         ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time")
             .await?;
@@ -85,15 +77,18 @@ async fn old_events(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-async fn expire_old_events(call: Call) -> Result<Response, ApiError> {
+async fn expire_old_events(call: Call) -> Result<Reply<Written>, ApiError> {
     let index = call
         .submit(CommandBody::account(OldEventsExpire { by: Actor::System }))
         .await?;
     respond::written(StatusCode::OK, index)
 }
 
-async fn set_retention(mut call: Call) -> Result<Response, ApiError> {
-    let PutAuditRetention { days } = call.json().await?;
+async fn set_retention(
+    mut call: Call,
+    body: JsonBody<PutAuditRetention>,
+) -> Result<Reply<Written>, ApiError> {
+    let PutAuditRetention { days } = call.json(body).await?;
     let index = call
         .submit(CommandBody::account(AuditRetentionSet {
             days,

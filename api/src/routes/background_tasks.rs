@@ -2,20 +2,19 @@
 
 use api_types::Time;
 use api_types::cluster::{BackgroundTaskActivity, BackgroundTaskStatus, RunsOn};
-use log_format::event::Privilege;
-use warp::reply::Response;
+use api_types::routes;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::ports::{self, BackgroundTaskView};
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/tasks", |call| Box::pin(list(call))).may(Privilege::HostRead)];
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::LIST_BACKGROUND_TASKS, list)];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<BackgroundTaskStatus>>, ApiError> {
     let instead =
         "this endpoint shows the present; the host's log has the problems of earlier runs";
     let context = ReadContext::begin_present_only(&mut call, instead).await?;

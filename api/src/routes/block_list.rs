@@ -6,28 +6,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_types::protection::{Block, BlockList, BlockedCountry};
+use api_types::routes::{self, BlockListQuery, PageQuery, UrlQuery};
 use ipnet::IpNet;
-use log_format::event::{AttackKind, Country, Privilege, Sanction};
+use log_format::event::{AttackKind, Country, Sanction};
 use log_format::ids::LogIndex;
 use projections::read::{
     BlockKey, BlockSearch, DenylistQuery, DenylistSort, Found, Page, ReadModels, SortOrder,
     TextFilter, page_of,
 };
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use crate::dto::block::{BlockContext, BlockData, add_country, block};
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/blocks", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::get("/blocks/countries", |call| Box::pin(countries(call)))
-        .paged()
-        .may(Privilege::SipRead),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_BLOCKS, list),
+    bind!(routes::COUNT_BLOCKED_COUNTRIES, countries),
 ];
 
 const SORTS: [(&str, DenylistSort); 4] = [
@@ -41,20 +39,6 @@ const SANCTIONS: [Sanction; 3] = [Sanction::SoftBlock, Sanction::Block, Sanction
 
 /// How long cached counts stay valid. A new log entry or a new country database changes them.
 const COUNT_CACHE_LIFETIME: Duration = Duration::from_secs(60);
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    q: Option<String>,
-    #[serde(rename = "type")]
-    attack: Option<String>,
-    country: Option<String>,
-    sanction: Option<String>,
-    sort: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-    as_of: Option<u64>,
-}
 
 /// Which blocks a request is about.
 #[derive(Debug)]
@@ -77,7 +61,7 @@ impl BlockFilter {
         order: SortOrder::Ascending,
     };
 
-    fn parse(query: &Query) -> Result<Self, ApiError> {
+    fn parse(query: &BlockListQuery) -> Result<Self, ApiError> {
         let (sort, order) = page::parse_sort(query.sort.as_deref(), "-since", &SORTS)?;
         Ok(Self {
             text: query.q.as_deref().and_then(TextFilter::new),
@@ -152,9 +136,12 @@ fn parse_sanction(name: Option<&str>) -> Result<Option<Sanction>, ApiError> {
         })
 }
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<BlockListQuery>,
+) -> Result<Reply<BlockList>, ApiError> {
     let context = Arc::new(ReadContext::begin_after_catching_up(&mut call).await?);
-    let parameters: Query = call.query()?;
+    let parameters: BlockListQuery = call.query(query)?;
     let page = page::parse(parameters.page, parameters.per)?;
     let filter = BlockFilter::parse(&parameters)?;
     context
@@ -212,16 +199,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct CountriesQuery {
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn countries(mut call: Call) -> Result<Response, ApiError> {
+async fn countries(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<BlockedCountry>>, ApiError> {
     let context = Arc::new(ReadContext::begin_after_catching_up(&mut call).await?);
-    let CountriesQuery { page, per } = call.query()?;
+    let PageQuery { page, per } = call.query(query)?;
     let page = page::parse(page, per)?;
     let as_of = context.view(|views| views.applied());
     let count = move |context: &ReadContext| count_by_country(context, as_of);

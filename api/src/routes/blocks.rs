@@ -4,39 +4,36 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use api_types::access::Written;
 use api_types::protection::{
     BatchBlocked, Blocked, OwnServer, PostBatch, PostBlock, PostUnblocked, Unblocked,
 };
+use api_types::routes::{self, JsonBody, UnblockQuery, UrlQuery};
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{AddressList, DenylistEvent, Event, Privilege};
+use log_format::event::{AddressList, DenylistEvent, Event};
 use log_format::ids::LogIndex;
 use projections::decide::{BlockItem, CommandBody, block_id};
 use projections::read::{EntryFilter, SortOrder};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::{consistency, harm, lock_out, past, respond};
 use crate::app::App;
 use crate::dto::list_entry::parse_network;
 use crate::error::ApiError;
 use crate::ports::{EntryQuery, IndexOrTime, Reads, Tail};
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::post("/blocks", |call| Box::pin(block(call)))
-        .may(Privilege::SipBlock)
-        .names_harm(),
-    Route::post("/blocks/batch", |call| Box::pin(block_all(call)))
-        .may(Privilege::SipBlock)
-        .names_harm(),
-    Route::post("/blocks/remove", |call| Box::pin(unblock_all(call))).may(Privilege::SipBlock),
-    Route::delete("/blocks/{address}", |call| Box::pin(unblock(call))).may(Privilege::SipBlock),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::BLOCK_ADDRESS, block),
+    bind!(routes::BLOCK_ADDRESSES, block_all),
+    bind!(routes::UNBLOCK_ADDRESSES, unblock_all),
+    bind!(routes::UNBLOCK, unblock),
 ];
 
-async fn block(mut call: Call) -> Result<Response, ApiError> {
-    let mut posted: PostBlock = call.json().await?;
+async fn block(mut call: Call, body: JsonBody<PostBlock>) -> Result<Reply<Blocked>, ApiError> {
+    let mut posted: PostBlock = call.json(body).await?;
     posted.confirm |= call.is_confirmed;
     let caller_address = blockable_caller_address(&call.app, call.request.address());
     let harm = harm_of(&call.app, std::slice::from_ref(&posted));
@@ -65,8 +62,11 @@ async fn block(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn block_all(mut call: Call) -> Result<Response, ApiError> {
-    let PostBatch { mut items } = call.json().await?;
+async fn block_all(
+    mut call: Call,
+    body: JsonBody<PostBatch>,
+) -> Result<Reply<BatchBlocked>, ApiError> {
+    let PostBatch { mut items } = call.json(body).await?;
     for posted in &mut items {
         posted.confirm |= call.is_confirmed;
     }
@@ -171,14 +171,8 @@ fn parse_block_item(
     })
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct UnblockQuery {
-    allow_seconds: Option<u64>,
-}
-
-async fn unblock(call: Call) -> Result<Response, ApiError> {
-    let UnblockQuery { allow_seconds } = call.query()?;
+async fn unblock(call: Call, query: UrlQuery<UnblockQuery>) -> Result<Reply<Written>, ApiError> {
+    let UnblockQuery { allow_seconds } = call.query(query)?;
     let source = parse_address("address", call.path_value("address"))?;
     let command = CommandBody::UnblockAddress {
         source,
@@ -187,8 +181,11 @@ async fn unblock(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, call.submit(command).await?)
 }
 
-async fn unblock_all(mut call: Call) -> Result<Response, ApiError> {
-    let PostUnblocked { addresses } = call.json().await?;
+async fn unblock_all(
+    mut call: Call,
+    body: JsonBody<PostUnblocked>,
+) -> Result<Reply<Unblocked>, ApiError> {
+    let PostUnblocked { addresses } = call.json(body).await?;
     let parse =
         |(index, text): (usize, &String)| parse_network(&format!("addresses[{index}]"), text);
     let networks = addresses

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_types::routes::{JsonBody, RouteInfo, UrlQuery};
 use bytes::Bytes;
 use log_format::event::{Actor, CredentialKind, HttpRequest, Privilege};
 use log_format::ids::LogIndex;
 use projections::decide::{Caller, CommandBody, Rights};
 use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 
 use crate::app::App;
 use crate::auth;
@@ -236,7 +238,7 @@ impl Call {
     }
 
     /// Removes the parameters that many routes share from the query, and stores them.
-    pub(super) fn take_shared_parameters(&mut self, route: &super::Route) -> Result<(), ApiError> {
+    pub(super) fn take_shared_parameters(&mut self, route: &RouteInfo) -> Result<(), ApiError> {
         if route.is_paged {
             self.open_pages()?;
         }
@@ -298,23 +300,35 @@ impl Call {
     }
 
     /// Reads the query string; unknown and repeated parameters are errors.
-    pub(super) fn query<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
+    pub(super) fn query<T: DeserializeOwned>(&self, _: UrlQuery<T>) -> Result<T, ApiError> {
         self.request.query()
     }
 
     /// Reads the body as JSON.
-    pub(super) async fn json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
+    pub(super) async fn json<T: DeserializeOwned>(
+        &mut self,
+        _: JsonBody<T>,
+    ) -> Result<T, ApiError> {
         let (bytes, value) = self.request.json().await?;
         self.body = bytes;
         Ok(value)
     }
 
+    /// Reads the members of a merge patch, which are checked only after they were merged.
+    pub(super) async fn json_members<T>(
+        &mut self,
+        _: JsonBody<T>,
+    ) -> Result<Map<String, Value>, ApiError> {
+        self.json(JsonBody::default()).await
+    }
+
     /// Reads the body as JSON, or returns the default if there is no body.
     pub(super) async fn optional_json<T: DeserializeOwned + Default>(
         &mut self,
+        body: JsonBody<T>,
     ) -> Result<T, ApiError> {
         if self.request.has_body() {
-            self.json().await
+            self.json(body).await
         } else {
             Ok(T::default())
         }
@@ -323,7 +337,10 @@ impl Call {
     /// Reads a body that holds a password. The body is kept out of the command's id, since the log
     /// shows that id and guesses could be tested against it. So each such request is a command of
     /// its own.
-    pub(super) async fn secret_json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
+    pub(super) async fn secret_json<T: DeserializeOwned>(
+        &mut self,
+        _: JsonBody<T>,
+    ) -> Result<T, ApiError> {
         self.mark_body_secret()?;
         Ok(self.request.json().await?.1)
     }

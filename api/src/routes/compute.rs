@@ -53,7 +53,9 @@ mod websocket;
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
+use api_types::access::Written;
 use api_types::compute::StartedTask;
+use api_types::routes::{PageQuery, UrlQuery};
 use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
@@ -62,11 +64,8 @@ use projections::decide::RefusalText;
 use projections::decide::{CommandBody, ComputeCommand, HostState, Refused, Rights, Task, quoted};
 use projections::read::{Page, ReadModels};
 
-use serde::Deserialize;
-use warp::reply::Response;
-
 use super::call::Call;
-use super::respond;
+use super::respond::{self, Reply};
 use crate::app::App;
 use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
@@ -78,15 +77,8 @@ const MIN_ID_PREFIX_LENGTH: usize = 4;
 /// The most characters in the name of a server, a network or a site.
 const MAX_NAME_LENGTH: usize = 31;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Paging {
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-fn requested_page(call: &Call) -> Result<Page, ApiError> {
-    let Paging { page, per } = call.query()?;
+fn requested_page(call: &Call, query: UrlQuery<PageQuery>) -> Result<Page, ApiError> {
+    let PageQuery { page, per } = call.query(query)?;
     page::parse(page, per)
 }
 
@@ -272,7 +264,7 @@ impl Call {
         self,
         status: StatusCode,
         command: ComputeCommand,
-    ) -> Result<Response, ApiError> {
+    ) -> Result<Reply<Written>, ApiError> {
         respond::written(status, self.submit(CommandBody::compute(command)).await?)
     }
 
@@ -281,13 +273,13 @@ impl Call {
         self,
         status: StatusCode,
         changes: Vec<ComputeCommand>,
-    ) -> Result<Response, ApiError> {
+    ) -> Result<Reply<Written>, ApiError> {
         let command = CommandBody::together(changes.into_iter().map(CommandBody::compute));
         respond::written(status, self.submit(command).await?)
     }
 
     /// Submits a command, and responds with the id of the task that the command has started.
-    async fn submit_task(self, command: ComputeCommand) -> Result<Response, ApiError> {
+    async fn submit_task(self, command: ComputeCommand) -> Result<Reply<StartedTask>, ApiError> {
         let started = self.start_task(command).await?;
         accepted_response(&started, &started)
     }
@@ -306,7 +298,7 @@ impl Call {
         self,
         server: ServerId,
         command: ComputeCommand,
-    ) -> Result<Response, ApiError> {
+    ) -> Result<Reply<Written>, ApiError> {
         let app = std::sync::Arc::clone(&self.app);
         let max_wait = self.wait();
         let index = self.submit(CommandBody::compute(command)).await?;
@@ -328,10 +320,10 @@ fn has_settled_power_state(views: &ReadModels, server: &projections::decide::Ser
 }
 
 /// The answer to a request that has started a task, with that task as its `Location`.
-fn accepted_response(
+fn accepted_response<T: serde::Serialize>(
     started: &StartedTask,
-    body: &impl serde::Serialize,
-) -> Result<Response, ApiError> {
+    body: &T,
+) -> Result<Reply<T>, ApiError> {
     let mut response = respond::json(StatusCode::ACCEPTED, body)?;
     let location = started
         .task

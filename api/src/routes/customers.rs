@@ -4,25 +4,22 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use api_types::compute::{Customer, CustomerCounts, CustomerList, Health, HealthState};
+use api_types::routes::{self, CustomerListQuery, UrlQuery};
 use log_format::event::Privilege;
 use projections::decide::Rights;
 use projections::read::SortOrder;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::compute::phones::FetchedHealth;
 use super::read_context::ReadContext;
-use super::route::Route;
-use crate::authorize::Permission;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use crate::dto::compute::{ComputeView, ServerRow, health_of_rows};
 use crate::dto::page::{self, NameSearch, sort_rows};
 use crate::error::ApiError;
 use crate::ports::ClusterView;
 
-pub(super) const ROUTES: &[Route] = &[Route::get("/partitions", |call| Box::pin(list(call)))
-    .paged()
-    .needs(Permission::SignedIn)];
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::LIST_CUSTOMERS, list)];
 
 type Filter = fn(&Health) -> bool;
 type Sort = fn(&mut [Customer], SortOrder);
@@ -101,22 +98,12 @@ fn trouble_sort_key(health: &Health) -> impl Ord + use<> {
     )
 }
 
-/// For compatibility, this route ignores unknown parameters.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Query {
-    q: String,
-    state: Option<String>,
-    only: Option<String>,
-    sort: Option<String>,
-    health: bool,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<CustomerListQuery>,
+) -> Result<Reply<CustomerList>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let Query {
+    let CustomerListQuery {
         q,
         state,
         only,
@@ -124,7 +111,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         health,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let rights = call.rights()?;
     let page = page::parse_or_all(page, per)?;
     let search = NameSearch::new(&q);

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use api_types::routes::{self, Audit, Permission};
 use http::StatusCode;
 use http::header::{AUTHORIZATION, ETAG};
 use log_format::event::{
@@ -13,15 +14,15 @@ use warp::reply::Response;
 
 use super::call::{Call, PathValues};
 use super::consistency::LOG_INDEX;
-use super::route::{Audit, Route, Unsuccessful};
-use super::{merging, session, table};
+use super::route::{Binding, Unsuccessful};
+use super::{merging, table};
 use crate::app::App;
 use crate::auth::{self, api_token};
-use crate::authorize::{
-    Permission, Principal, authenticate, check_freshness, check_permission, refused_token,
-};
+use crate::authorize::{Principal, authenticate, check_freshness, check_permission, refused_token};
 use crate::error::{ApiError, Code};
 use crate::request::Request;
+
+const SESSION_PATH: &str = routes::SIGN_IN.info.path;
 
 /// The maximum stored length, in bytes, of the name of the client that uses a token.
 const MAX_CLIENT_NAME_BYTES: usize = 32;
@@ -43,13 +44,13 @@ pub(super) async fn dispatch(app: Arc<App>, request: Request) -> Result<Response
 
 /// Whether a route needs a privilege but writes no log entry that names its caller, so that an
 /// audit note is its only record.
-fn is_audited_only_by_note(route: &Route) -> bool {
+fn is_audited_only_by_note(route: &Binding) -> bool {
     route.audit == Audit::HostLog && matches!(route.permission, Permission::Has(_))
 }
 
 async fn authenticate_and_handle(
     app: Arc<App>,
-    route: &Route,
+    route: &Binding,
     path_values: PathValues,
     mut request: Request,
 ) -> Result<Response, ApiError> {
@@ -99,7 +100,7 @@ async fn authenticate_and_handle(
         // Clients retry after a 503, and the change may still take effect with an entry of its own.
         StatusCode::SERVICE_UNAVAILABLE => is_audited_only_by_note(route),
         StatusCode::FORBIDDEN => true,
-        _ if route.path == session::PATH => is_refused,
+        _ if route.path == SESSION_PATH => is_refused,
         _ if answer.is_ok() => route.audit == Audit::HostLog,
         _ => is_refused || route.audit != Audit::Nothing,
     };
@@ -127,7 +128,7 @@ fn with_etag(mut response: Response) -> Response {
     response
 }
 
-async fn authorize_call(route: &Route, mut call: Call) -> Result<Call, ApiError> {
+async fn authorize_call(route: &Binding, mut call: Call) -> Result<Call, ApiError> {
     if call.caller().is_err() {
         return Ok(call); // The route is open.
     }
@@ -149,13 +150,13 @@ async fn authorize_call(route: &Route, mut call: Call) -> Result<Call, ApiError>
     if route.takes_if_match() {
         call.take_if_match().await?;
     }
-    if route.audit != Audit::Nothing && route.path != session::PATH {
+    if route.audit != Audit::Nothing && route.path != SESSION_PATH {
         call.charge_audit_record()?;
     }
     Ok(call)
 }
 
-fn describe_for_audit(route: &Route, request: &Request) -> HttpRequest {
+fn describe_for_audit(route: &Binding, request: &Request) -> HttpRequest {
     let agent = request.header("user-agent").unwrap_or_default();
     let [id, method, route] = [request.id.as_str(), route.method.as_str(), route.path]
         .map(|text| Text::new(text.as_bytes()));
@@ -229,7 +230,7 @@ fn begin_note(
 
 /// Writes a line into this host's own log.
 fn log_request(
-    route_row: &Route,
+    route_row: &Binding,
     request_id: &str,
     caller: Option<&str>,
     note: &RequestNoted,

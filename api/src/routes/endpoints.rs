@@ -2,34 +2,32 @@
 
 use std::collections::BTreeSet;
 
+use api_types::access::Written;
 use api_types::compute::ServiceState;
-use api_types::protection::PutEndpoint;
+use api_types::protection::{Endpoint, PutEndpoint};
+use api_types::routes::{self, EndpointListQuery, JsonBody, UrlQuery};
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{EndpointNamed, EndpointUnnamed, Privilege};
+use log_format::event::{EndpointNamed, EndpointUnnamed};
 use log_format::ids::LogIndex;
 use projections::decide::CommandBody;
 use projections::read::{EndpointQuery, EndpointSort, TextFilter};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::compute::phones::fetch_health;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::dto::endpoint::endpoint;
 use crate::dto::list_entry::parse_network;
 use crate::dto::page::{self, List};
 use crate::dto::settings::parse_text;
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/endpoints", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::put("/endpoints/{network}", |call| Box::pin(set_name(call)))
-        .may(Privilege::SettingsEdit),
-    Route::delete("/endpoints/{network}", |call| Box::pin(remove_name(call)))
-        .may(Privilege::SettingsEdit),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_ENDPOINTS, list),
+    bind!(routes::NAME_ENDPOINT, set_name),
+    bind!(routes::UNNAME_ENDPOINT, remove_name),
 ];
 
 const SORTS: [(&str, EndpointSort); 4] = [
@@ -39,28 +37,19 @@ const SORTS: [(&str, EndpointSort); 4] = [
     ("since", EndpointSort::Since),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    q: Option<String>,
-    #[serde(default)]
-    external: bool,
-    sort: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-    as_of: Option<u64>,
-}
-
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<EndpointListQuery>,
+) -> Result<Reply<List<Endpoint>>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
-    let Query {
+    let EndpointListQuery {
         q,
         external,
         sort,
         page,
         per,
         as_of,
-    } = call.query()?;
+    } = call.query(query)?;
     let page = page::parse(page, per)?;
     let text = q.as_deref().and_then(TextFilter::new);
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
@@ -121,9 +110,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Names a system, or renames it.
-async fn set_name(mut call: Call) -> Result<Response, ApiError> {
+async fn set_name(mut call: Call, body: JsonBody<PutEndpoint>) -> Result<Reply<Written>, ApiError> {
     let network = parse_network("network", call.path_value("network"))?;
-    let PutEndpoint { name, customer } = call.json().await?;
+    let PutEndpoint { name, customer } = call.json(body).await?;
     let name = parse_text("name", name.trim())?;
     let customer = parse_text("customer", customer.trim())?;
     let named = EndpointNamed {
@@ -138,7 +127,7 @@ async fn set_name(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn remove_name(call: Call) -> Result<Response, ApiError> {
+async fn remove_name(call: Call) -> Result<Reply<Written>, ApiError> {
     let network = parse_network("network", call.path_value("network"))?;
     let unnamed = EndpointUnnamed {
         network,

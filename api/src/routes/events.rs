@@ -16,13 +16,14 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use api_types::cluster::{Hello, Resync};
+use api_types::routes::{self, EventsQuery, UrlQuery};
 use futures_util::stream;
 use log_format::envelope::Envelope;
 use log_format::event::Privilege;
 use log_format::ids::{LogIndex, Position};
 use projections::decide::{Endpoints, Rights};
 use projections::read::{AttackContext, EntryFilter, SortOrder};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use warp::reply::{Reply, Response};
@@ -30,7 +31,7 @@ use warp::sse;
 
 use super::call::Call;
 use super::entry_filter;
-use super::route::Route;
+use super::route::{Binding, bind};
 use crate::app::{App, wait_for_stop};
 use crate::authorize::VerifiedCredential;
 use crate::dto::block::BlockContext;
@@ -49,8 +50,7 @@ const ENTRIES_PER_READ: usize = 64;
 const STORED_ENTRIES_PER_READ: usize = 2_048;
 const LAST_EVENT_ID: &str = "last-event-id";
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/events", |call| Box::pin(open(call))).may_in_own(Privilege::SipRead)];
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::FOLLOW_EVENTS, open)];
 
 /// What a client can subscribe to, by the message's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -107,15 +107,9 @@ impl Topic {
     }
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    topics: Option<String>,
-}
-
-async fn open(mut call: Call) -> Result<Response, ApiError> {
+async fn open(mut call: Call, query: UrlQuery<EventsQuery>) -> Result<Response, ApiError> {
     let filter = entry_filter::take_from_call(&mut call)?;
-    let Query { topics } = call.query()?;
+    let EventsQuery { topics } = call.query(query)?;
     let app = Arc::clone(&call.app);
     let mut topics = parse_topics(topics.as_deref())?;
     if let Err(refusal) = call.rights()?.require(Privilege::SipRead) {

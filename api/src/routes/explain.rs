@@ -3,16 +3,15 @@
 use std::net::IpAddr;
 
 use api_types::protection::Explanation;
-use log_format::event::Privilege;
+use api_types::routes::{self, ExplainAddressQuery, UrlQuery};
 use projections::read::CustomerView;
 use projections::read::LocalFacts;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::blocks::parse_address;
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use crate::app::App;
 use crate::dto::block::BlockContext;
 use crate::dto::compute::customer_address;
@@ -20,22 +19,17 @@ use crate::dto::explanation::{FeedListings, explanation};
 use crate::error::ApiError;
 use crate::offline;
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/ip/{address}", |call| Box::pin(show(call))).may(Privilege::SipRead)];
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::EXPLAIN_ADDRESS, show)];
 
 /// The maximum number of customers whose own ruling an explanation shows.
 const MAX_CUSTOMERS_SHOWN: usize = 16;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    /// Explain this port of the address as well.
-    port: Option<u16>,
-}
-
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(
+    mut call: Call,
+    query: UrlQuery<ExplainAddressQuery>,
+) -> Result<Reply<Explanation>, ApiError> {
     let context = ReadContext::begin_after_catching_up(&mut call).await?;
-    let Query { port } = call.query()?;
+    let ExplainAddressQuery { port } = call.query(query)?;
     let address = parse_address("address", call.path_value("address"))?;
     let now = context.now();
     if let Some(views) = context.past() {

@@ -1,39 +1,35 @@
 //! Routes for third-party blocklists, and for the blocklist that the cluster publishes.
 
+use api_types::access::Written;
 use api_types::protection::{Feed, PostFeed};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use http::header::{ETAG, HeaderValue};
-use log_format::event::{FeedEvent, FeedSubscribed, FeedUnsubscribed, Privilege, RuleMode};
+use log_format::event::{FeedEvent, FeedSubscribed, FeedUnsubscribed, RuleMode};
 use projections::decide::{CommandBody, USUAL_FEED_SECONDS};
 use sha2::{Digest, Sha256};
 use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::{Audit, Route};
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::{respond, sealed_urls};
-use crate::authorize::Permission;
 use crate::dto::feeds::feed;
 use crate::dto::page::List;
 use crate::dto::settings::parse_text;
 use crate::entity_tag;
 use crate::error::{ApiError, Code};
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/feeds", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::post("/feeds", |call| Box::pin(subscribe(call)))
-        .may(Privilege::SettingsEdit)
-        .merges(),
-    Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call)))
-        .may(Privilege::SettingsEdit)
-        .merges(),
-    Route::delete("/feeds/{feed}", |call| Box::pin(unsubscribe(call))).may(Privilege::SettingsEdit),
-    Route::get("/feed.txt", |call| Box::pin(publish(call)))
-        .needs(Permission::ReadPublishedFeed)
-        .audited(Audit::Nothing),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_FEEDS, list),
+    bind!(routes::FOLLOW_FEED, subscribe),
+    bind!(routes::REFRESH_FEED, refresh),
+    bind!(routes::LEAVE_FEED, unsubscribe),
+    bind!(routes::PUBLISH_FEED, publish),
 ];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<Feed>>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -43,13 +39,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Subscribes to a feed, or changes the given members of an existing subscription.
-async fn subscribe(mut call: Call) -> Result<Response, ApiError> {
+async fn subscribe(mut call: Call, body: JsonBody<PostFeed>) -> Result<Reply<Written>, ApiError> {
     let PostFeed {
         name,
         url,
         lasts_seconds,
         mode,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let feed = parse_text("name", &name)?;
     let mut url = parse_text("url", &url)?;
     let existing = call.app.ports.reads.views().feeds.get(&feed).cloned();
@@ -101,7 +97,7 @@ async fn subscribe(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Fetches a feed at once, and accepts the file even if its size changed suspiciously.
-async fn refresh(call: Call) -> Result<Response, ApiError> {
+async fn refresh(call: Call) -> Result<Reply<Written>, ApiError> {
     let feed = parse_text("feed", call.path_value("feed"))?;
     let by = call.actor()?;
     let existing = call.app.ports.reads.views().feeds.get(&feed).cloned();
@@ -138,7 +134,7 @@ async fn refresh(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-async fn unsubscribe(call: Call) -> Result<Response, ApiError> {
+async fn unsubscribe(call: Call) -> Result<Reply<Written>, ApiError> {
     let unsubscribed = FeedUnsubscribed {
         feed: parse_text("feed", call.path_value("feed"))?,
         by: call.actor()?,

@@ -3,36 +3,28 @@
 use std::sync::Arc;
 
 use api_types::protection::{Geo, GeoChosen};
+use api_types::routes::{self, GeoUpdateQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::{GeoDatabaseChosen, Privilege};
+use log_format::event::GeoDatabaseChosen;
 use projections::decide::CommandBody;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::app::App;
 use crate::auth::digest;
 use crate::dto::geo;
 use crate::error::{ApiError, Code};
 use crate::ports::{GeoSource, OnSuspiciousDatabase};
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/geo", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::post("/geo/database", |call| Box::pin(upload(call))).may(Privilege::SettingsEdit),
-    Route::post("/geo/fetch", |call| Box::pin(fetch(call))).may(Privilege::SettingsEdit),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_GEO, show),
+    bind!(routes::UPLOAD_GEO_DATABASE, upload),
+    bind!(routes::FETCH_GEO_DATABASE, fetch),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct UpdateQuery {
-    #[serde(default)]
-    confirm: bool,
-}
-
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<Geo>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
     let database = context.view(|views| {
         views
@@ -49,9 +41,12 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Imports the database in the request's body.
-async fn upload(mut call: Call) -> Result<Response, ApiError> {
+async fn upload(
+    mut call: Call,
+    query: UrlQuery<GeoUpdateQuery>,
+) -> Result<Reply<GeoChosen>, ApiError> {
     let app = Arc::clone(&call.app);
-    let on_suspicious_database = on_suspicious_database(&call)?;
+    let on_suspicious_database = on_suspicious_database(&call, query)?;
     let _import_permit = acquire_import_permit(&app)?;
     let body = &mut call.request.body;
     body.expect_file(&app.limits);
@@ -67,9 +62,9 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Downloads the database from the URL in the host's configuration.
-async fn fetch(call: Call) -> Result<Response, ApiError> {
+async fn fetch(call: Call, query: UrlQuery<GeoUpdateQuery>) -> Result<Reply<GeoChosen>, ApiError> {
     let app = Arc::clone(&call.app);
-    let on_suspicious_database = on_suspicious_database(&call)?;
+    let on_suspicious_database = on_suspicious_database(&call, query)?;
     let _import_permit = acquire_import_permit(&app)?;
     prepare_and_select(call, GeoSource::Configured, on_suspicious_database).await
 }
@@ -82,8 +77,11 @@ fn acquire_import_permit(app: &App) -> Result<impl Drop, ApiError> {
     })
 }
 
-fn on_suspicious_database(call: &Call) -> Result<OnSuspiciousDatabase, ApiError> {
-    let UpdateQuery { confirm } = call.query()?;
+fn on_suspicious_database(
+    call: &Call,
+    query: UrlQuery<GeoUpdateQuery>,
+) -> Result<OnSuspiciousDatabase, ApiError> {
+    let GeoUpdateQuery { confirm } = call.query(query)?;
     Ok(if confirm {
         OnSuspiciousDatabase::Accept
     } else {
@@ -95,7 +93,7 @@ async fn prepare_and_select(
     call: Call,
     source: GeoSource,
     on_suspicious_database: OnSuspiciousDatabase,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<GeoChosen>, ApiError> {
     let write = call.idempotent_write()?;
     let by = call.actor()?;
     let ports = &call.app.ports;

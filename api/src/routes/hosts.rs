@@ -1,30 +1,30 @@
 //! The cluster's hosts, as this one sees them.
 
-use api_types::cluster::{Cluster, PutHostMode};
+use api_types::access::Written;
+use api_types::cluster::{Cluster, Host, PutHostMode};
+use api_types::routes::{self, ClusterQuery, JsonBody, UrlQuery};
 use http::StatusCode;
-use log_format::event::{HostModeSet, Privilege};
+use log_format::event::HostModeSet;
 use projections::decide::{CommandBody, HostState};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::membership::parse_host;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::dto::compute::ComputeView;
 use crate::dto::host;
 use crate::dto::page::List;
 use crate::dto::settings::{parse_mode, parse_text};
 use crate::error::{ApiError, Code};
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/hosts", |call| Box::pin(list(call))).may(Privilege::HostRead),
-    Route::put("/hosts/{host}/mode", |call| Box::pin(set_mode(call))).may(Privilege::HostEdit),
-    Route::get("/cluster", |call| Box::pin(cluster(call))).may(Privilege::HostRead),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_HOSTS, list),
+    bind!(routes::SET_HOST_MODE, set_mode),
+    bind!(routes::SHOW_CLUSTER, cluster),
 ];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<Host>>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
     let mut view = context.cluster();
     if let Some(views) = context.past() {
@@ -43,9 +43,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Excludes a host from protection, or includes it again.
-async fn set_mode(mut call: Call) -> Result<Response, ApiError> {
+async fn set_mode(mut call: Call, body: JsonBody<PutHostMode>) -> Result<Reply<Written>, ApiError> {
     let host = parse_host("host", call.path_value("host"))?;
-    let PutHostMode { mode, note } = call.json().await?;
+    let PutHostMode { mode, note } = call.json(body).await?;
     let mode = parse_mode(mode.as_str())?;
     let note = parse_text("note", &note)?;
     let by = call.actor()?;
@@ -59,19 +59,14 @@ async fn set_mode(mut call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ClusterQuery {
-    /// Hashing pauses the whole host briefly, so use this to compare hosts, not for regular
-    /// polling.
-    state_hash: Option<bool>,
-}
-
-async fn cluster(mut call: Call) -> Result<Response, ApiError> {
+async fn cluster(
+    mut call: Call,
+    query: UrlQuery<ClusterQuery>,
+) -> Result<Reply<Cluster>, ApiError> {
     let instead =
         "no log has what hosts reported at that time; GET /hosts?at= lists the hosts of the past";
     let context = ReadContext::begin_present_only(&mut call, instead).await?;
-    let ClusterQuery { state_hash } = call.query()?;
+    let ClusterQuery { state_hash } = call.query(query)?;
     let reads = &call.app.ports.reads;
     let state_hash = match state_hash {
         Some(true) => Some(reads.state_hash().await.ok_or_else(|| {

@@ -11,13 +11,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use api_types::protection::{Imported, LeftOutKind};
+use api_types::routes::{self, ListExportQuery, ListImportQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::{AddressList, Privilege, Text};
+use log_format::event::{AddressList, Text};
 use log_format::time::Timestamp;
 use projections::decide::precedence::names_one_address;
 use projections::decide::{CommandBody, Expiry, ListItem, MAX_BLOCK_SECONDS, MAX_LISTED};
 use projections::read::ReadModels;
-use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use warp::reply::Response;
 
@@ -26,8 +26,8 @@ use super::call::Call;
 use super::lists::parse_list;
 use super::lock_out;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::app::App;
 use crate::dto::list_entry::{is_same_expiry, record_left_out_line};
 use crate::error::{ApiError, Code};
@@ -38,33 +38,23 @@ use crate::write::IdempotentWrite;
 /// Rows that are written at once, so that the read models are never locked for long.
 const ROWS_PER_CHUNK: usize = 1_024;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::post("/lists/{list}/import", |call| Box::pin(import(call))).may(Privilege::SipLists),
-    Route::get("/lists/{list}/export", |call| Box::pin(export(call))).may(Privilege::SipRead),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::IMPORT_LIST, import),
+    bind!(routes::EXPORT_LIST, export),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ImportQuery {
-    dry_run: bool,
-    #[serde(default)]
-    confirm: bool,
-    /// Whether to import the lines that need a confirmation. Defaults to the value of `confirm`.
-    doubtful: Option<bool>,
-    set: Option<String>,
-    #[serde(default)]
-    plain: bool,
-}
-
-async fn import(mut call: Call) -> Result<Response, ApiError> {
+async fn import(
+    mut call: Call,
+    query: UrlQuery<ListImportQuery>,
+) -> Result<Reply<Imported>, ApiError> {
     let list = parse_list(&call)?;
-    let ImportQuery {
+    let ListImportQuery {
         dry_run,
         confirm,
         doubtful,
         set,
         plain,
-    } = call.query()?;
+    } = call.query(query)?;
     let app = Arc::clone(&call.app);
     let remote = call.request.address();
     let Ok(_import_permit) = app.import_permit.try_acquire() else {
@@ -332,16 +322,10 @@ fn effect_of(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Time
     }
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ExportQuery {
-    format: Option<String>,
-}
-
-async fn export(mut call: Call) -> Result<Response, ApiError> {
+async fn export(mut call: Call, query: UrlQuery<ListExportQuery>) -> Result<Response, ApiError> {
     let context = Arc::new(ReadContext::begin(&mut call).await?);
     let list = parse_list(&call)?;
-    let ExportQuery { format } = call.query()?;
+    let ListExportQuery { format } = call.query(query)?;
     let (format, media_type) = match format.as_deref() {
         None | Some("text") => (Format::Text, "text/plain; charset=utf-8"),
         Some("csv") => (Format::Csv, "text/csv; charset=utf-8"),

@@ -1,28 +1,29 @@
 //! The cluster's licence. It limits which hosts may join, so it needs the same privilege as
 //! joining.
 
-use api_types::cluster::{FetchLicense, LicenseApplied, PutLicense};
+use api_types::access::Written;
+use api_types::cluster::{FetchLicense, LicenseApplied, Licensing, PutLicense};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use log_format::event::{self, LicenseEvent, LicenseRemoved, Privilege};
+use log_format::event::{self, LicenseEvent, LicenseRemoved};
 use projections::decide::{CommandBody, Rejection};
 use projections::license::{LicenseFile, LicenseRefused, read_key};
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::app::App;
 use crate::dto::license::{active_host_names, licensing};
 use crate::dto::shown;
 use crate::error::{ApiError, Code};
 use crate::ports::LicenseFetchError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/license", |call| Box::pin(show(call))).may(Privilege::HostRead),
-    Route::put("/license", |call| Box::pin(upload(call))).may(Privilege::HostMembers),
-    Route::delete("/license", |call| Box::pin(remove(call))).may(Privilege::HostMembers),
-    Route::post("/license/fetch", |call| Box::pin(fetch(call))).may(Privilege::HostMembers),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_LICENSE, show),
+    bind!(routes::APPLY_LICENSE, upload),
+    bind!(routes::REMOVE_LICENSE, remove),
+    bind!(routes::FETCH_LICENSE, fetch),
 ];
 
 /// What a request says beside the file.
@@ -31,22 +32,28 @@ struct InstallOptions {
     force: bool,
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<Licensing>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| licensing(views, now)))
 }
 
-async fn upload(mut call: Call) -> Result<Response, ApiError> {
-    let PutLicense { file, key, force } = call.json().await?;
+async fn upload(
+    mut call: Call,
+    body: JsonBody<PutLicense>,
+) -> Result<Reply<LicenseApplied>, ApiError> {
+    let PutLicense { file, key, force } = call.json(body).await?;
     let key = key.as_deref().map(parse_key).transpose()?;
     let file = LicenseFile::read(file.as_bytes()).map_err(Rejection::from)?;
     apply(call, file, InstallOptions { key, force }).await
 }
 
 /// Downloads the licence from the licence server in the host's configuration.
-async fn fetch(mut call: Call) -> Result<Response, ApiError> {
-    let FetchLicense { key, force } = call.json().await?;
+async fn fetch(
+    mut call: Call,
+    body: JsonBody<FetchLicense>,
+) -> Result<Reply<LicenseApplied>, ApiError> {
+    let FetchLicense { key, force } = call.json(body).await?;
     let key = match key {
         Some(key) => parse_key(&key)?,
         None => current_key(&call.app).await?,
@@ -75,7 +82,7 @@ async fn fetch(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove(call: Call) -> Result<Reply<Written>, ApiError> {
     let removed = LicenseRemoved {
         key: String::new(),
         by: call.actor()?,
@@ -87,7 +94,7 @@ async fn apply(
     call: Call,
     file: LicenseFile,
     InstallOptions { key, force }: InstallOptions,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<LicenseApplied>, ApiError> {
     let terms = file.verify().map_err(Rejection::from)?;
     if let Some(wanted) = key.filter(|key| *key != terms.key) {
         return Err(Rejection::from(LicenseRefused::OtherKey {

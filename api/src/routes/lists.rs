@@ -3,21 +3,22 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use api_types::access::Written;
 use api_types::protection::{AddressListPage, PostListed, PostRemoved, PostRemovedItem, PutListed};
+use api_types::routes::{self, AddressListQuery, JsonBody, RemoveListedQuery, UrlQuery};
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{AddressList, Privilege};
+use log_format::event::AddressList;
 use log_format::ids::LogIndex;
 use projections::decide::{CommandBody, Expiry, ListItem, MAX_BATCH};
 use projections::read::{
     Found, ListQuery, ListRow, ListSearch, ListSort, ListSource, ReadModels, TextFilter, page_of,
 };
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::{harm, lock_out, respond};
 use crate::app::App;
 use crate::dto::list_entry::{
@@ -26,20 +27,12 @@ use crate::dto::list_entry::{
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/lists/{list}", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::post("/lists/{list}", |call| Box::pin(add(call)))
-        .may(Privilege::SipLists)
-        .names_harm(),
-    Route::put("/lists/{list}/{network}", |call| Box::pin(change(call)))
-        .may(Privilege::SipLists)
-        .names_harm(),
-    Route::delete("/lists/{list}/{network}", |call| Box::pin(remove(call)))
-        .may(Privilege::SipLists),
-    Route::post("/lists/{list}/remove", |call| {
-        Box::pin(remove_several(call))
-    })
-    .may(Privilege::SipLists),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_LIST, show),
+    bind!(routes::ADD_TO_LIST, add),
+    bind!(routes::CHANGE_LISTED, change),
+    bind!(routes::REMOVE_FROM_LIST, remove),
+    bind!(routes::REMOVE_SEVERAL_FROM_LIST, remove_several),
 ];
 
 const SORTS: [(&str, ListSort); 3] = [
@@ -48,26 +41,19 @@ const SORTS: [(&str, ListSort); 3] = [
     ("network", ListSort::Network),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    q: Option<String>,
-    sort: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-    as_of: Option<u64>,
-}
-
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(
+    mut call: Call,
+    query: UrlQuery<AddressListQuery>,
+) -> Result<Reply<AddressListPage>, ApiError> {
     let context = Arc::new(ReadContext::begin(&mut call).await?);
     let list = parse_list(&call)?;
-    let Query {
+    let AddressListQuery {
         q,
         sort,
         page,
         per,
         as_of,
-    } = call.query()?;
+    } = call.query(query)?;
     let page = page::parse(page, per)?;
     let text = q.as_deref().and_then(TextFilter::new);
     let (sort, order) = page::parse_sort(sort.as_deref(), "-since", &SORTS)?;
@@ -133,9 +119,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
+async fn add(mut call: Call, body: JsonBody<PostListed>) -> Result<Reply<Written>, ApiError> {
     let list = parse_list(&call)?;
-    let PostListed { items, confirm } = call.json().await?;
+    let PostListed { items, confirm } = call.json(body).await?;
     check_length(items.len(), "import them as a file")?;
     let items = items
         .iter()
@@ -170,10 +156,10 @@ async fn keep_existing_notes(app: &App, list: AddressList, items: &mut [ListItem
 }
 
 /// Sets one entry. Nothing is written if the list already has the same entry.
-async fn change(mut call: Call) -> Result<Response, ApiError> {
+async fn change(mut call: Call, body: JsonBody<PutListed>) -> Result<Reply<Written>, ApiError> {
     let list = parse_list(&call)?;
     let network = parse_network("network", call.path_value("network"))?;
-    let put: PutListed = call.json().await?;
+    let put: PutListed = call.json(body).await?;
     let item = parse_put_item(&put, network)?;
     let reads = &call.app.ports.reads;
     let now = reads.now();
@@ -210,15 +196,11 @@ fn row_equals_item(row: &ListRow<'_>, item: &ListItem) -> bool {
         && row.note == Some(&item.note)
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RemoveQuery {
-    #[serde(default)]
-    confirm: bool,
-}
-
-async fn remove(call: Call) -> Result<Response, ApiError> {
-    let RemoveQuery { confirm } = call.query()?;
+async fn remove(
+    call: Call,
+    query: UrlQuery<RemoveListedQuery>,
+) -> Result<Reply<Written>, ApiError> {
+    let RemoveListedQuery { confirm } = call.query(query)?;
     let list = parse_list(&call)?;
     let network = parse_network("network", call.path_value("network"))?;
     if !confirm && list == AddressList::Allow {
@@ -231,9 +213,12 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, call.submit(command).await?)
 }
 
-async fn remove_several(mut call: Call) -> Result<Response, ApiError> {
+async fn remove_several(
+    mut call: Call,
+    body: JsonBody<PostRemoved>,
+) -> Result<Reply<Written>, ApiError> {
     let list = parse_list(&call)?;
-    let PostRemoved { items, confirm } = call.json().await?;
+    let PostRemoved { items, confirm } = call.json(body).await?;
     check_length(items.len(), "remove them in several requests")?;
     let read = |(position, item): (usize, &PostRemovedItem)| {
         parse_network(&format!("items[{position}].network"), &item.network)

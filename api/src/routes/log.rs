@@ -1,47 +1,34 @@
 //! The log itself, entry by entry.
 
 use api_types::cluster::EntryList;
+use api_types::routes::{self, LogQuery, UrlQuery};
 use http::StatusCode;
 use http::header::HeaderValue;
-use log_format::event::Privilege;
 use log_format::ids::LogIndex;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::consistency::{self, LOG_INDEX};
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::{entry_filter, past, respond};
 use crate::dto::page;
 use crate::error::ApiError;
 use crate::ports::{EntriesFound, EntryQuery};
 use crate::visibility::Viewer;
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/log", |call| Box::pin(list(call))).may_in_own(Privilege::LogRead)];
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    since: Option<String>,
-    until: Option<String>,
-    sort: Option<String>,
-    per: Option<usize>,
-    #[serde(default)]
-    only_matching: bool,
-}
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::LIST_ENTRIES, list)];
 
 /// Lists entries. Here `at` is only an upper bound, so no past read model is built.
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call, query: UrlQuery<LogQuery>) -> Result<Reply<EntryList>, ApiError> {
     let at = consistency::wait_for_freshness(&call.app, &mut call.request).await?;
     let filter = entry_filter::take_from_call(&mut call)?;
-    let Query {
+    let LogQuery {
         since,
         until,
         sort,
         per,
         only_matching,
-    } = call.query()?;
+    } = call.query(query)?;
     let page = page::parse(None, per)?;
     let ((), order) = page::parse_sort(sort.as_deref(), "-index", &[("index", ())])?;
     let position =

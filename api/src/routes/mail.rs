@@ -1,21 +1,22 @@
 //! Routes that configure the mail server, test it and the webhook, and preview mails.
 
+use api_types::access::Written;
 use api_types::cluster::{
     self, Letter, MailSettings, PostLoginMail, PostMailTest, PutMailServer, PutOauth, Trial,
 };
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{
     Encryption, Feature, LoginMailOrdered, MailOauth, MailServer, MailServerSet, MailTestRefused,
-    MailTested, OauthProvider, Privilege,
+    MailTested, OauthProvider,
 };
 use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
 use projections::mail_secret::GoogleSecret;
 use projections::mail_text::{DayOfAttacks, EXAMPLES, RenderedMail, Writer};
-use warp::reply::Response;
 
 use super::call::Call;
-use super::respond;
-use super::route::{Audit, Route, Unsuccessful};
+use super::respond::{self, Reply};
+use super::route::{Binding, Unsuccessful, bind};
 use super::users::read_present;
 use crate::credentials;
 use crate::error::{ApiError, Code};
@@ -28,34 +29,18 @@ const MICROSOFT_TOKEN_URL_PARTS: (&str, &str) =
     ("https://login.microsoftonline.com/", "/oauth2/v2.0/token");
 const GOOGLE_TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/mail/server", |call| Box::pin(show_mail_server(call))).may(Privilege::SipRead),
-    Route::put("/mail/server", |call| Box::pin(set_mail_server(call)))
-        .may(Privilege::MailEdit)
-        .merges(),
-    Route::delete("/mail/server", |call| Box::pin(remove_mail_server(call)))
-        .may(Privilege::MailEdit),
-    Route::post("/mail/test", |call| Box::pin(send_test_mail(call)))
-        .may(Privilege::SettingsEdit)
-        .audited(Audit::HostLog),
-    Route::get("/mail/examples/{example}", |call| {
-        Box::pin(preview_example(call))
-    })
-    .may(Privilege::SipRead),
-    Route::get("/mail/summaries/{day}", |call| {
-        Box::pin(preview_summary(call))
-    })
-    .may(Privilege::SipRead),
-    Route::post("/users/{user}/login-mail", |call| {
-        Box::pin(send_login_mail(call))
-    })
-    .may(Privilege::UserEdit),
-    Route::post("/webhook/test", |call| Box::pin(test_webhook(call)))
-        .may(Privilege::SettingsEdit)
-        .audited(Audit::HostLog),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_MAIL_SERVER, show_mail_server),
+    bind!(routes::SET_MAIL_SERVER, set_mail_server),
+    bind!(routes::REMOVE_MAIL_SERVER, remove_mail_server),
+    bind!(routes::TEST_MAIL, send_test_mail),
+    bind!(routes::SHOW_MAIL_EXAMPLE, preview_example),
+    bind!(routes::SHOW_SUMMARY_MAIL, preview_summary),
+    bind!(routes::MAIL_LOGIN_DETAILS, send_login_mail),
+    bind!(routes::TEST_WEBHOOK, test_webhook),
 ];
 
-async fn show_mail_server(mut call: Call) -> Result<Response, ApiError> {
+async fn show_mail_server(mut call: Call) -> Result<Reply<MailSettings>, ApiError> {
     let context = read_present(&mut call).await?;
     let server = context.view(|views| views.mail.server.clone());
     context.json(&MailSettings {
@@ -149,7 +134,10 @@ fn parse_oauth(
     })
 }
 
-async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
+async fn set_mail_server(
+    mut call: Call,
+    body: JsonBody<PutMailServer>,
+) -> Result<Reply<Written>, ApiError> {
     let PutMailServer {
         host,
         port,
@@ -159,7 +147,7 @@ async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
         from,
         ehlo_name,
         oauth,
-    } = call.secret_json().await?;
+    } = call.secret_json(body).await?;
     let oauth = oauth.map(parse_oauth).transpose()?.map(Box::new);
     if let Some(secret) = &password
         && oauth
@@ -233,7 +221,7 @@ async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn remove_mail_server(call: Call) -> Result<Response, ApiError> {
+async fn remove_mail_server(call: Call) -> Result<Reply<Written>, ApiError> {
     let removed = MailServerSet {
         after: None,
         before: None,
@@ -260,8 +248,11 @@ fn stored_mail_server(
     }
 }
 
-async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
-    let PostMailTest { to, example } = call.json().await?;
+async fn send_test_mail(
+    mut call: Call,
+    body: JsonBody<PostMailTest>,
+) -> Result<Reply<Trial>, ApiError> {
+    let PostMailTest { to, example } = call.json(body).await?;
     call.revalidate_caller().await?;
     let server = stored_mail_server(&call).await?;
     let letter = render_example_mail(&call, example.as_deref().unwrap_or("test"))
@@ -310,7 +301,7 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     delivery_test_response(&to, &call.app.host_name, trial)
 }
 
-async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
+async fn test_webhook(mut call: Call) -> Result<Reply<Trial>, ApiError> {
     call.revalidate_caller().await?;
     let app = call.app.clone();
     let trial = app.ports.delivery.try_webhook().await;
@@ -325,7 +316,7 @@ fn delivery_test_response(
     to: &str,
     host: &str,
     DeliveryTest { dialogue, error }: DeliveryTest,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<Trial>, ApiError> {
     let answer = Trial {
         accepted: error.is_none(),
         to: to.to_owned(),
@@ -355,12 +346,12 @@ fn render_example_mail(call: &Call, example: &str) -> Result<RenderedMail, Strin
     })
 }
 
-async fn preview_example(call: Call) -> Result<Response, ApiError> {
+async fn preview_example(call: Call) -> Result<Reply<Letter>, ApiError> {
     let letter = render_example_mail(&call, call.path_value("example"));
     mail_preview_response(&letter.map_err(|advice| ApiError::invalid_parameter("example", advice))?)
 }
 
-async fn preview_summary(call: Call) -> Result<Response, ApiError> {
+async fn preview_summary(call: Call) -> Result<Reply<Letter>, ApiError> {
     let ports = call.app.ports.clone();
     let day_text = call.path_value("day").to_owned();
     let now = ports.reads.now();
@@ -387,7 +378,7 @@ async fn preview_summary(call: Call) -> Result<Response, ApiError> {
 }
 
 /// Responds with a mail's subject, text and HTML as JSON.
-pub(super) fn mail_preview_response(letter: &RenderedMail) -> Result<Response, ApiError> {
+pub(super) fn mail_preview_response(letter: &RenderedMail) -> Result<Reply<Letter>, ApiError> {
     let answer = Letter {
         subject: letter.subject.clone(),
         text: letter.text(),
@@ -396,8 +387,11 @@ pub(super) fn mail_preview_response(letter: &RenderedMail) -> Result<Response, A
     respond::json(StatusCode::OK, &answer)
 }
 
-async fn send_login_mail(mut call: Call) -> Result<Response, ApiError> {
-    let PostLoginMail { link } = call.secret_json().await?;
+async fn send_login_mail(
+    mut call: Call,
+    body: JsonBody<PostLoginMail>,
+) -> Result<Reply<Written>, ApiError> {
+    let PostLoginMail { link } = call.secret_json(body).await?;
     let user = call.path_user()?;
     stored_mail_server(&call).await?;
     let mut ordered = LoginMailOrdered {

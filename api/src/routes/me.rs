@@ -1,37 +1,33 @@
 //! The caller's own account: rights, password and second factor.
 
 use api_types::access::{
-    PasswordChosen, PostPassword, PostTotpRemoval, PutPassword, PutTotp, RecoveryCodes, TotpOffer,
+    Me, PasswordChosen, PostPassword, PostTotpRemoval, PutPassword, PutTotp, RecoveryCodes,
+    TotpOffer, Written,
 };
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{Factor, PasswordSet, TotpEnrolled, TotpRemoved};
 use projections::decide::{CommandBody, Refused, User};
-use warp::reply::Response;
 
 use super::call::Call;
-use super::respond;
-use super::route::{Audit, Route};
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use super::users::read_present;
 use crate::auth::{self, totp};
-use crate::authorize::Permission::{Public, SignedIn};
 use crate::credentials;
 use crate::dto::user::me;
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/me", |call| Box::pin(show(call))).needs(SignedIn),
-    Route::put("/me/password", |call| Box::pin(change_password(call))).needs(SignedIn),
-    Route::post("/me/totp", |call| Box::pin(offer_seed(call)))
-        .needs(SignedIn)
-        .audited(Audit::Nothing),
-    Route::put("/me/totp", |call| Box::pin(enrol(call))).needs(SignedIn),
-    Route::post("/me/totp/remove", |call| Box::pin(remove_factor(call))).needs(SignedIn),
-    Route::post("/password", |call| Box::pin(set_password_by_link(call)))
-        .needs(Public)
-        .audited(Audit::HostLog),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_ME, show),
+    bind!(routes::CHANGE_PASSWORD, change_password),
+    bind!(routes::OFFER_SECOND_FACTOR, offer_seed),
+    bind!(routes::SET_UP_SECOND_FACTOR, enrol),
+    bind!(routes::REMOVE_SECOND_FACTOR, remove_factor),
+    bind!(routes::SET_PASSWORD, set_password_by_link),
 ];
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<Me>, ApiError> {
     let context = read_present(&mut call).await?;
     let caller = call.caller()?;
     let now = context.now();
@@ -44,10 +40,13 @@ fn signed_in_user(call: &Call) -> Result<User, ApiError> {
     call.own_user()
 }
 
-async fn change_password(mut call: Call) -> Result<Response, ApiError> {
+async fn change_password(
+    mut call: Call,
+    body: JsonBody<PutPassword>,
+) -> Result<Reply<Written>, ApiError> {
     let user = signed_in_user(&call)?;
     let from = call.request.address();
-    let PutPassword { current, password } = call.secret_json().await?;
+    let PutPassword { current, password } = call.secret_json(body).await?;
     credentials::reauthenticate(&call.app, &user, from, "current", current).await?;
     let password = credentials::seal_password(&call.app, user.id, password).await?;
     let set = PasswordSet {
@@ -62,12 +61,15 @@ async fn change_password(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn set_password_by_link(mut call: Call) -> Result<Response, ApiError> {
+async fn set_password_by_link(
+    mut call: Call,
+    body: JsonBody<PostPassword>,
+) -> Result<Reply<PasswordChosen>, ApiError> {
     let PostPassword {
         link,
         password,
         code,
-    } = call.secret_json().await?;
+    } = call.secret_json(body).await?;
     let from = call.request.address();
     let app = &call.app;
     let hash = credentials::link_hash(&link);
@@ -102,7 +104,7 @@ async fn set_password_by_link(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn offer_seed(call: Call) -> Result<Response, ApiError> {
+async fn offer_seed(call: Call) -> Result<Reply<TotpOffer>, ApiError> {
     let user = signed_in_user(&call)?;
     let seed = auth::generate(&call.app.ports.random)?;
     let offer = TotpOffer {
@@ -112,14 +114,14 @@ async fn offer_seed(call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::OK, &offer)
 }
 
-async fn enrol(mut call: Call) -> Result<Response, ApiError> {
+async fn enrol(mut call: Call, body: JsonBody<PutTotp>) -> Result<Reply<RecoveryCodes>, ApiError> {
     let user = signed_in_user(&call)?;
     let from = call.request.address();
     let PutTotp {
         password,
         secret,
         code,
-    } = call.secret_json().await?;
+    } = call.secret_json(body).await?;
     if user.totp.is_some() {
         return Err(Refused::Exists("second factor of", user.profile.email).into());
     }
@@ -151,10 +153,13 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
+async fn remove_factor(
+    mut call: Call,
+    body: JsonBody<PostTotpRemoval>,
+) -> Result<Reply<Written>, ApiError> {
     let user = signed_in_user(&call)?;
     let from = call.request.address();
-    let PostTotpRemoval { password } = call.secret_json().await?;
+    let PostTotpRemoval { password } = call.secret_json(body).await?;
     credentials::reauthenticate(&call.app, &user, from, "password", password).await?;
     respond::written(
         StatusCode::OK,

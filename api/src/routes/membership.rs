@@ -1,43 +1,34 @@
 //! Routes for join tokens, the removal of hosts, certificate authorities and leadership transfer.
 
-use api_types::cluster::{HostRole, PostJoinToken, PostTransfer, Rotated, Transferred};
+use api_types::access::Written;
+use api_types::cluster::{HostRole, JoinToken, PostJoinToken, PostTransfer, Rotated, Transferred};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use log_format::event::{self, Privilege};
+use log_format::event;
 use log_format::ids::{HostId, JoinTokenId};
 use projections::decide::CommandBody;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::{Audit, Route};
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::dto::host::hex;
 use crate::dto::membership::join_token;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::ports::SubmitError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/join-tokens", |call| Box::pin(list(call))).may(Privilege::HostMembers),
-    Route::post("/join-tokens", |call| Box::pin(issue_join_token(call)))
-        .may(Privilege::HostMembers),
-    Route::delete("/join-tokens/{token}", |call| {
-        Box::pin(revoke_join_token(call))
-    })
-    .may(Privilege::HostMembers),
-    Route::delete("/hosts/{host}", |call| Box::pin(remove_host(call))).may(Privilege::HostMembers),
-    Route::post("/authorities", |call| Box::pin(rotate_authority(call)))
-        .may(Privilege::HostMembers),
-    Route::delete("/authorities/{authority}", |call| {
-        Box::pin(retire_authority(call))
-    })
-    .may(Privilege::HostMembers),
-    Route::post("/cluster/transfer", |call| Box::pin(transfer(call)))
-        .may(Privilege::HostOperate)
-        .audited(Audit::HostLog),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_JOIN_TOKENS, list),
+    bind!(routes::ISSUE_JOIN_TOKEN, issue_join_token),
+    bind!(routes::REVOKE_JOIN_TOKEN, revoke_join_token),
+    bind!(routes::REMOVE_HOST, remove_host),
+    bind!(routes::ROTATE_AUTHORITY, rotate_authority),
+    bind!(routes::RETIRE_AUTHORITY, retire_authority),
+    bind!(routes::TRANSFER_LEADERSHIP, transfer),
 ];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<JoinToken>>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -50,8 +41,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn issue_join_token(mut call: Call) -> Result<Response, ApiError> {
-    let wanted: PostJoinToken = call.json().await?;
+async fn issue_join_token(
+    mut call: Call,
+    body: JsonBody<PostJoinToken>,
+) -> Result<Reply<Written>, ApiError> {
+    let wanted: PostJoinToken = call.json(body).await?;
     let token = parse_token("id", &wanted.id)?;
     let verifier = parse_verifier(&wanted.verifier)?;
     let role = match wanted.role {
@@ -76,20 +70,20 @@ async fn issue_join_token(mut call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::CREATED, index)
 }
 
-async fn revoke_join_token(call: Call) -> Result<Response, ApiError> {
+async fn revoke_join_token(call: Call) -> Result<Reply<Written>, ApiError> {
     let token = parse_token("token", call.path_value("token"))?;
     let index = call.submit(CommandBody::RevokeJoinToken { token }).await?;
     respond::written(StatusCode::OK, index)
 }
 
-async fn remove_host(call: Call) -> Result<Response, ApiError> {
+async fn remove_host(call: Call) -> Result<Reply<Written>, ApiError> {
     let host = parse_host("host", call.path_value("host"))?;
     let index = call.submit(CommandBody::RemoveHost { host }).await?;
     respond::written(StatusCode::OK, index)
 }
 
 /// Has the leader create the cluster's next certificate authority.
-async fn rotate_authority(call: Call) -> Result<Response, ApiError> {
+async fn rotate_authority(call: Call) -> Result<Reply<Rotated>, ApiError> {
     let key_hash = call
         .app
         .ports
@@ -115,7 +109,7 @@ async fn rotate_authority(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn retire_authority(call: Call) -> Result<Response, ApiError> {
+async fn retire_authority(call: Call) -> Result<Reply<Written>, ApiError> {
     let authority = call.path_value("authority");
     let trusted = call.app.ports.reads.cluster().authorities;
     let key_hash = trusted
@@ -134,8 +128,11 @@ async fn retire_authority(call: Call) -> Result<Response, ApiError> {
 }
 
 /// Transfers the leadership. Responds once the other host leads, or the transfer has failed.
-async fn transfer(mut call: Call) -> Result<Response, ApiError> {
-    let PostTransfer { to } = call.json().await?;
+async fn transfer(
+    mut call: Call,
+    body: JsonBody<PostTransfer>,
+) -> Result<Reply<Transferred>, ApiError> {
+    let PostTransfer { to } = call.json(body).await?;
     let to = parse_host("to", &to)?;
     call.submit(CommandBody::TransferLeadership { to }).await?;
     respond::json(

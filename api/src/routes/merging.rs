@@ -8,11 +8,14 @@ use http::header::IF_MATCH;
 use warp::reply::Response;
 
 use super::call::Call;
-use super::route::Route;
+use super::route::Binding;
 use crate::error::{ApiError, Code};
 
 /// Runs the handler of a route that merges.
-pub(super) async fn run_with_retries(route: &Route, mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn run_with_retries(
+    route: &Binding,
+    mut call: Call,
+) -> Result<Response, ApiError> {
     // A caller who sends `If-Match` wants a concurrent change reported, not merged.
     if call
         .request

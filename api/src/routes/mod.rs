@@ -1,6 +1,6 @@
 //! Routing: from a request to its answer.
 //!
-//! warp takes a request apart, and [`table`] finds its [`Route`]. warp's own routing is not used,
+//! warp takes a request apart, and [`table`] finds its [`Binding`]. warp's own routing is not used,
 //! since its competing rejections give wrong status codes as routes grow. A handler gets a
 //! `Call`, and none runs before its caller is authorized.
 
@@ -61,25 +61,24 @@ mod waiting;
 
 use std::sync::{Arc, PoisonError};
 
+use api_types::routes::Permission;
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue};
 use http::{HeaderMap, Method};
 use warp::Filter;
 use warp::reply::Response;
 
 use self::dispatch::dispatch;
+pub(crate) use self::route::Binding;
 #[cfg(test)]
-pub(crate) use self::route::Audit;
-pub(crate) use self::route::Route;
-#[cfg(test)]
-pub(crate) use self::table::{PREFIX, routes};
+pub(crate) use self::table::routes;
 use crate::app::App;
-use crate::authorize::{Permission, authenticate, check_permission};
+use crate::authorize::{authenticate, check_permission};
 use crate::error::{ApiError, Code};
 use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The routes of each resource's module.
-const RESOURCES: [&[Route]; 75] = [
+const RESOURCES: [&[Binding]; 75] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,

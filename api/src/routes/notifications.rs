@@ -1,46 +1,46 @@
 //! Which notifications the cluster sends, and which of them a user wants.
 
+use api_types::access::Written;
 use api_types::cluster::{self, ClusterSends, MailChoiceShown, PutNotifications};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{
     AlertMailsChosen, MailChoice, MailChosen, Notifications, NotificationsSet, Privilege,
     WebhookForm,
 };
 use projections::decide::{CommandBody, User, may_get_alerts, normalise_email};
-use warp::reply::Response;
 
 use super::call::Call;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use super::users::read_present;
-use crate::authorize::Permission::SignedIn;
 use crate::authorize::no_leader_error;
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/notifications", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::put("/notifications", |call| Box::pin(change(call)))
-        .may(Privilege::SettingsEdit)
-        .merges(),
-    Route::get("/me/notifications", |call| {
-        Box::pin(show_choice(call, Call::own_user))
-    })
-    .needs(SignedIn),
-    Route::put("/me/notifications", |call| {
-        Box::pin(set_choice(call, Call::own_user))
-    })
-    .needs(SignedIn),
-    Route::get("/users/{user}/notifications", |call| {
-        Box::pin(show_choice(call, Call::path_user))
-    })
-    .may(Privilege::UserRead),
-    Route::put("/users/{user}/notifications", |call| {
-        Box::pin(set_choice(call, Call::path_user))
-    })
-    .may(Privilege::UserEdit),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_NOTIFICATIONS, show),
+    bind!(routes::CHANGE_NOTIFICATIONS, change),
+    bind!(routes::SHOW_OWN_NOTIFICATIONS, |call| show_choice(
+        call,
+        Call::own_user
+    )),
+    bind!(routes::CHOOSE_OWN_NOTIFICATIONS, |call, body| set_choice(
+        call,
+        body,
+        Call::own_user
+    )),
+    bind!(routes::SHOW_USER_NOTIFICATIONS, |call| show_choice(
+        call,
+        Call::path_user
+    )),
+    bind!(routes::CHOOSE_USER_NOTIFICATIONS, |call, body| set_choice(
+        call,
+        body,
+        Call::path_user
+    )),
 ];
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<cluster::Notifications>, ApiError> {
     let context = read_present(&mut call).await?;
     let (settings, has_server) = context.view(|views| {
         (
@@ -61,8 +61,11 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let form: PutNotifications = call.json().await?;
+async fn change(
+    mut call: Call,
+    body: JsonBody<PutNotifications>,
+) -> Result<Reply<Written>, ApiError> {
+    let form: PutNotifications = call.json(body).await?;
     // Catch up first, so that the unchanged fields are not taken from a stale state.
     call.app
         .ports
@@ -128,7 +131,10 @@ fn parse_webhook_form(name: &str) -> Result<WebhookForm, ApiError> {
 /// Finds the user that a request is about.
 type FindUser = fn(&Call) -> Result<User, ApiError>;
 
-async fn show_choice(mut call: Call, find_user: FindUser) -> Result<Response, ApiError> {
+async fn show_choice(
+    mut call: Call,
+    find_user: FindUser,
+) -> Result<Reply<MailChoiceShown>, ApiError> {
     let context = read_present(&mut call).await?;
     let user = find_user(&call)?;
     context.json(&context.view(|views| {
@@ -156,13 +162,17 @@ async fn show_choice(mut call: Call, find_user: FindUser) -> Result<Response, Ap
     }))
 }
 
-async fn set_choice(mut call: Call, find_user: FindUser) -> Result<Response, ApiError> {
+async fn set_choice(
+    mut call: Call,
+    body: JsonBody<cluster::MailChoice>,
+    find_user: FindUser,
+) -> Result<Reply<Written>, ApiError> {
     let user = find_user(&call)?.person();
     let cluster::MailChoice {
         each_attack,
         daily_summary,
         alerts,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let alerts = alerts.map(|is_wanted| {
         CommandBody::mail(AlertMailsChosen {
             user: user.clone(),

@@ -1,17 +1,16 @@
 //! The description of this API, as `make openapi` wrote it.
 
+use api_types::routes;
 use warp::reply::Response;
 
 use super::call::Call;
 use super::respond;
-use super::route::Route;
-use crate::authorize::Permission;
+use super::route::{Binding, bind};
 use crate::error::ApiError;
 
 const DOCUMENT: &str = include_str!("../../golden/openapi.json");
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/openapi.json", |call| Box::pin(show(call))).needs(Permission::SignedIn)];
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::SHOW_OPENAPI, show)];
 
 async fn show(_: Call) -> Result<Response, ApiError> {
     Ok(respond::with_body("application/json", DOCUMENT))

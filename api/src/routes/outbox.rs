@@ -3,28 +3,27 @@
 use std::cmp::Reverse;
 
 use api_types::Time;
-use api_types::cluster::{MessageState, Outbox, OutboxMessage, OutboxQueue};
+use api_types::access::Written;
+use api_types::cluster::{Letter, MessageState, Outbox, OutboxMessage, OutboxQueue};
+use api_types::routes::{self, PageQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::{MessagesRetried, Privilege, Text};
+use log_format::event::{MessagesRetried, Text};
 use projections::decide::{Channel, CommandBody, Message, Queue, RefusalText};
 use projections::read::ReadModels;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::users::read_present;
 use super::{mail, respond};
 use crate::dto::page;
 use crate::error::{ApiError, Code};
 use crate::visibility::Viewer;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/outbox", |call| Box::pin(list(call)))
-        .paged()
-        .may(Privilege::LogRead),
-    Route::post("/outbox/retry", |call| Box::pin(retry(call))).may(Privilege::SettingsEdit),
-    Route::get("/outbox/{message}", |call| Box::pin(preview_mail(call))).may(Privilege::LogRead),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_OUTBOX, list),
+    bind!(routes::RETRY_OUTBOX, retry),
+    bind!(routes::SHOW_OUTBOX_MAIL, preview_mail),
 ];
 
 /// The variants are in the order in which the list shows them.
@@ -43,16 +42,9 @@ fn messages(queue: &Queue) -> impl Iterator<Item = (State, &Message)> {
         .chain(queue.sent().map(|message| (State::Sent, message)))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call, query: UrlQuery<PageQuery>) -> Result<Reply<Outbox>, ApiError> {
     let context = read_present(&mut call).await?;
-    let Query { page, per } = call.query()?;
+    let PageQuery { page, per } = call.query(query)?;
     let page = page::parse(page, per)?;
     let rights = call.rights()?;
     let now = context.now();
@@ -124,7 +116,7 @@ fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) ->
     }
 }
 
-async fn preview_mail(call: Call) -> Result<Response, ApiError> {
+async fn preview_mail(call: Call) -> Result<Reply<Letter>, ApiError> {
     let ports = call.app.ports.clone();
     let message_id = call.path_value("message").to_owned();
     let found = {
@@ -157,7 +149,7 @@ async fn preview_mail(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn retry(call: Call) -> Result<Response, ApiError> {
+async fn retry(call: Call) -> Result<Reply<Written>, ApiError> {
     respond::written(
         StatusCode::OK,
         call.submit(CommandBody::mail(MessagesRetried { count: 0 }))

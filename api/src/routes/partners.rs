@@ -1,46 +1,40 @@
 //! Routes that list and remove the known sources of telephone systems.
 
+use api_types::access::Written;
+use api_types::protection::Standing;
+use api_types::routes::{self, PartnerListQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::{KnownSourceRemoved, Privilege};
+use log_format::event::KnownSourceRemoved;
 use log_format::ids::LogIndex;
 use projections::decide::CommandBody;
 use projections::read::{KnownSourceKind, KnownSourceQuery, TextFilter};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::blocks::parse_address;
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::dto::known_sources::known_sources;
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/partners", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::delete("/partners/{address}", |call| Box::pin(remove(call))).may(Privilege::SipLists),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_PARTNERS, list),
+    bind!(routes::REMOVE_PARTNER, remove),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    q: Option<String>,
-    kind: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-    as_of: Option<u64>,
-}
-
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<PartnerListQuery>,
+) -> Result<Reply<List<Standing>>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
-    let Query {
+    let PartnerListQuery {
         q,
         kind,
         page,
         per,
         as_of,
-    } = call.query()?;
+    } = call.query(query)?;
     let page = page::parse(page, per)?;
     let text = q.as_deref().and_then(TextFilter::new);
     let kind = kind
@@ -88,7 +82,7 @@ fn parse_kind(name: &str) -> Result<KnownSourceKind, ApiError> {
     }
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove(call: Call) -> Result<Reply<Written>, ApiError> {
     let source = parse_address("address", call.path_value("address"))?;
     let removed = KnownSourceRemoved {
         source,

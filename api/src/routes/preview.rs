@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use api_types::protection::PutFirewallSettings;
+use api_types::protection::{Backtested, PutFirewallSettings};
+use api_types::routes::{self, JsonBody, PreviewQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::Privilege;
 use projections::backtest::{Backtest, hosts_and_lists, model_from_events};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
-use super::route::{Audit, Route};
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::settings::check_countries_exist;
 use super::{past, respond};
 use crate::dto::backtest::compare_penalties;
@@ -21,29 +20,22 @@ use crate::ports::{Backtested as Judged, IndexOrTime};
 /// How far a preview looks back by default.
 const DEFAULT_LOOKBACK: Duration = Duration::from_secs(86_400);
 
-pub(super) const ROUTES: &[Route] =
-    &[
-        Route::post("/settings/firewall/preview", |call| Box::pin(show(call)))
-            .may(Privilege::SettingsEdit)
-            .audited(Audit::Nothing),
-    ];
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    since: Option<String>,
-}
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::PREVIEW_SETTINGS, show)];
 
 /// Replays the same observations with the current settings and with those in the body. Both use
 /// today's lists, so only the settings make a difference.
-async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let Query { since } = call.query()?;
+async fn show(
+    mut call: Call,
+    query: UrlQuery<PreviewQuery>,
+    body: JsonBody<PutFirewallSettings>,
+) -> Result<Reply<Backtested>, ApiError> {
+    let PreviewQuery { since } = call.query(query)?;
     let now = call.app.ports.reads.now();
     let since = since
         .map(|since| past::parse_at("since", &since))
         .transpose()?;
     let since = since.unwrap_or(IndexOrTime::Time(now.before(DEFAULT_LOOKBACK)));
-    let wanted = RequestedSettings::try_from(call.json::<PutFirewallSettings>().await?)?;
+    let wanted = RequestedSettings::try_from(call.json(body).await?)?;
     let reads = &call.app.ports.reads;
     let (current, current_hosts_and_lists) = {
         let views = reads.views();

@@ -1,20 +1,19 @@
 //! The processes of this host.
 
 use api_types::cluster::{Guard, Process};
-use log_format::event::Privilege;
-use warp::reply::Response;
+use api_types::routes;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::ports::{self, ProcessView};
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/processes", |call| Box::pin(list(call))).may(Privilege::HostRead)];
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::LIST_PROCESSES, list)];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<Process>>, ApiError> {
     let instead = "this endpoint shows the processes that run now";
     let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let reads = &call.app.ports.reads;

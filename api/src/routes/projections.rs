@@ -1,28 +1,25 @@
 //! The projections of this host.
 
 use api_types::cluster::{Projection, Rebuild, RebuildEnded, RebuildOutcome, Rebuilding};
+use api_types::routes;
 use http::StatusCode;
-use log_format::event::Privilege;
 use projections::decide::RefusalText;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::{Audit, Route};
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::dto::host::hex;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::ports::{ProjectionView, RebuildEnd, RebuildView};
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/projections", |call| Box::pin(list(call))).may(Privilege::HostRead),
-    Route::post("/projections/rebuild", |call| Box::pin(rebuild(call)))
-        .may(Privilege::HostOperate)
-        .audited(Audit::HostLog),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_PROJECTIONS, list),
+    bind!(routes::REBUILD_PROJECTIONS, rebuild),
 ];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<Projection>>, ApiError> {
     let instead = RefusalText::advised(
         "this endpoint shows the present",
         "`palisade replay --until` prints the hashes of the past",
@@ -40,7 +37,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
 }
 
-async fn rebuild(call: Call) -> Result<Response, ApiError> {
+async fn rebuild(call: Call) -> Result<Reply<Rebuilding>, ApiError> {
     let number = call.app.ports.submit.rebuild();
     respond::json(StatusCode::ACCEPTED, &Rebuilding { number })
 }

@@ -22,6 +22,7 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::consistency::{self, LOG_INDEX};
+use super::respond::Reply;
 use super::{past, respond};
 use crate::app::App;
 use crate::dto::compute::ComputeView;
@@ -216,8 +217,10 @@ impl ReadContext {
         }
     }
 
-    pub(super) fn json<T: Serialize>(&self, value: &T) -> Result<Response, ApiError> {
-        Ok(self.add_freshness_headers(respond::json(StatusCode::OK, value)?))
+    pub(super) fn json<T: Serialize>(&self, value: &T) -> Result<Reply<T>, ApiError> {
+        let mut reply = respond::json(StatusCode::OK, value)?;
+        reply.headers_mut().extend(self.freshness_headers.clone());
+        Ok(reply)
     }
 
     /// Adds the headers that say how fresh the answer is.

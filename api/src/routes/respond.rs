@@ -1,19 +1,53 @@
 //! Builders for the usual responses.
 
 use std::convert::Infallible;
+use std::marker::PhantomData;
 
 use api_types::access::Written;
 use bytes::Bytes;
 use futures_util::stream;
 use http::StatusCode;
-use http::header::{CONTENT_TYPE, HeaderValue};
+use http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use log_format::ids::LogIndex;
 use serde::Serialize;
-use warp::reply::{Reply, Response};
+use warp::reply::{Reply as _, Response};
 
 use crate::error::{ApiError, Code};
 
-pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Response, ApiError> {
+/// A response whose body is a `T` as JSON.
+pub(super) struct Reply<T> {
+    response: Response,
+    answer: PhantomData<fn() -> T>,
+}
+
+impl<T> Reply<T> {
+    /// A response in the other form that a route declares beside `T`, such as CSV.
+    pub(super) fn in_other_form(response: Response) -> Self {
+        Self {
+            response,
+            answer: PhantomData,
+        }
+    }
+
+    /// This reply as the second kind of success of a route whose answer is `A`.
+    pub(super) fn into_other_answer<A>(self) -> Reply<A> {
+        Reply::in_other_form(self.response)
+    }
+
+    pub(super) fn headers_mut(&mut self) -> &mut HeaderMap {
+        self.response.headers_mut()
+    }
+
+    pub(super) fn extensions_mut(&mut self) -> &mut http::Extensions {
+        self.response.extensions_mut()
+    }
+
+    pub(super) fn into_raw(self) -> Response {
+        self.response
+    }
+}
+
+pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Reply<T>, ApiError> {
     let text = serde_json::to_string(value).map_err(|error| {
         tracing::error!(
             error = &error as &dyn std::error::Error,
@@ -23,11 +57,14 @@ pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Respon
     })?;
     let mut response = with_body("application/json", text);
     *response.status_mut() = status;
-    Ok(response)
+    Ok(Reply {
+        response,
+        answer: PhantomData,
+    })
 }
 
 /// The response to a write, with the index of the log entry that has its events.
-pub(super) fn written(status: StatusCode, index: LogIndex) -> Result<Response, ApiError> {
+pub(super) fn written(status: StatusCode, index: LogIndex) -> Result<Reply<Written>, ApiError> {
     json(
         status,
         &Written {

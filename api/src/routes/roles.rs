@@ -2,35 +2,31 @@
 
 use std::collections::BTreeMap;
 
-use api_types::access::{self, PostRole, PutRole};
+use api_types::access::{self, AccessExplained, PostRole, PutRole, Written};
+use api_types::routes::{self, ExplainAccessQuery, JsonBody, UrlQuery};
 use http::StatusCode;
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 use projections::decide::{
     AccessQuestion, Accounts, CommandBody, GLOBAL_ROLES, Refused, Rights, SYSTEM, is_built_in,
     normalise_name,
 };
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use super::users::read_present;
-use crate::authorize::Permission::SignedIn;
 use crate::dto::access_step::access_explanation;
 use crate::dto::page::List;
 use crate::error::ApiError;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/roles", |call| Box::pin(list(call))).needs(SignedIn),
-    Route::post("/roles", |call| Box::pin(add(call))).may(Privilege::RoleEdit),
-    Route::get("/roles/{role}", |call| Box::pin(show(call))).needs(SignedIn),
-    Route::put("/roles/{role}", |call| Box::pin(change(call)))
-        .may(Privilege::RoleEdit)
-        .merges(),
-    Route::delete("/roles/{role}", |call| Box::pin(remove(call))).may(Privilege::RoleEdit),
-    Route::get("/access/explain", |call| Box::pin(explain(call))).needs(SignedIn),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_ROLES, list),
+    bind!(routes::ADD_ROLE, add),
+    bind!(routes::SHOW_ROLE, show),
+    bind!(routes::CHANGE_ROLE, change),
+    bind!(routes::REMOVE_ROLE, remove),
+    bind!(routes::EXPLAIN_ACCESS, explain),
 ];
 
 /// The roles that a caller sees.
@@ -61,7 +57,7 @@ fn visible_roles(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
         .collect()
 }
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<access::Role>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
@@ -72,7 +68,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<access::Role>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let name = normalise_name(call.path_value("role"));
@@ -90,13 +86,13 @@ fn privilege_names(privileges: Vec<access::Privilege>) -> Vec<String> {
         .collect()
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
+async fn add(mut call: Call, body: JsonBody<PostRole>) -> Result<Reply<Written>, ApiError> {
     let PostRole {
         name,
         customer,
         privileges,
         needs_second_factor,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let name = normalise_name(&name);
     let customer = normalise_name(customer.as_deref().unwrap_or(SYSTEM));
     let defined = RoleDefined {
@@ -114,11 +110,11 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
+async fn change(mut call: Call, body: JsonBody<PutRole>) -> Result<Reply<Written>, ApiError> {
     let PutRole {
         privileges,
         needs_second_factor,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let before = call.path_role()?;
     let needs_second_factor = needs_second_factor.unwrap_or(before.needs_second_factor);
     let defined = RoleDefined {
@@ -135,7 +131,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove(call: Call) -> Result<Reply<Written>, ApiError> {
     let removed = RoleRemoved {
         role: call.path_role()?,
     };
@@ -145,23 +141,17 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ExplainQuery {
-    user: String,
-    action: String,
-    target: Option<String>,
-    token: Option<String>,
-}
-
-async fn explain(mut call: Call) -> Result<Response, ApiError> {
+async fn explain(
+    mut call: Call,
+    query: UrlQuery<ExplainAccessQuery>,
+) -> Result<Reply<AccessExplained>, ApiError> {
     let context = read_present(&mut call).await?;
-    let ExplainQuery {
+    let ExplainAccessQuery {
         user,
         action,
         target,
         token,
-    } = call.query()?;
+    } = call.query(query)?;
     let user = call.find_user(&user)?;
     let rights = call.rights()?;
     let now = context.now();

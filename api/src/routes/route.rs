@@ -1,145 +1,160 @@
-//! One row of the route table.
+//! Binds a route that `api_types::routes` declares to its handler.
+//!
+//! A handler takes the [`Call`], then the route's [`UrlQuery`] and [`JsonBody`] if it has them, and
+//! returns a [`Reply`] of the route's answer. The query and the body are not read yet, since each
+//! handler has its own order of checks.
 
+use std::ops::Deref;
+
+use api_types::routes::{
+    self, JsonBody, NoBody, NoContent, NoQuery, Raw, Route, RouteInfo, Upload, UrlQuery, WebSocket,
+};
 use futures_util::future::BoxFuture;
 use http::Method;
-use log_format::event::Privilege;
 use warp::reply::Response;
 
 use super::call::Call;
-use crate::authorize::Permission;
+use super::respond::Reply;
 use crate::error::ApiError;
 
-/// Answers a call.
-pub(crate) type Handler = fn(Call) -> BoxFuture<'static, Result<Response, ApiError>>;
-
-/// What is recorded of a call.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Audit {
-    /// Nothing is recorded, since the route only reads.
-    Nothing,
-    /// A line in this host's log and a note in the cluster's, for a route without an event that
-    /// names the caller.
-    HostLog,
-    /// An event in the cluster's log, which names the caller.
-    Event,
+/// Makes the [`Binding`] of a route and a handler. It compiles only if their types agree.
+macro_rules! bind {
+    ($route:expr, $handler:expr) => {
+        $crate::routes::route::Binding::new($route.info, |call| {
+            $crate::routes::route::start($route, $handler, call)
+        })
+    };
 }
+pub(super) use bind;
+
+type PendingResponse = BoxFuture<'static, Result<Response, ApiError>>;
 
 /// Marks an answer that reports a failure although its status is 200, with the code that the audit
 /// log gives that failure.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Unsuccessful(pub(crate) &'static str);
 
+/// One row of the route table. It dereferences to what the route's declaration says.
 #[derive(Debug)]
-pub(crate) struct Route {
+pub(crate) struct Binding {
+    /// The declared method, in the form that requests have.
     pub(crate) method: Method,
-    /// The path below `/api/v1`. A segment such as `{address}` matches any value.
-    pub(crate) path: &'static str,
-    pub(crate) permission: Permission,
-    pub(crate) audit: Audit,
-    pub(crate) handler: Handler,
-    /// Whether `?partition=` narrows the answer to what that customer sees.
-    pub(crate) is_by_customer: bool,
-    /// Whether `?wait=` delays the response until the work is done.
-    pub(crate) can_wait: bool,
-    /// Whether `?as_of=` keeps the order of an earlier page.
-    pub(crate) is_paged: bool,
-    /// Whether the request is a partial update of the current state; see [`super::merging`].
-    pub(crate) merges: bool,
-    /// Whether a change with harmful side effects needs `?confirm=true`; see [`super::harm`].
-    pub(crate) names_harm: bool,
+    info: RouteInfo,
+    pub(super) handler: fn(Call) -> PendingResponse,
 }
 
-/// A new route admits only the host's command line, until [`Route::may`] or [`Route::needs`] sets
-/// its permission.
-impl Route {
-    pub(super) const fn get(path: &'static str, handler: Handler) -> Self {
-        Self::new(Method::GET, path, Audit::Nothing, handler)
-    }
-
-    /// A `POST` route. As with `PUT`, `PATCH` and `DELETE`, it is audited by its event.
-    pub(super) const fn post(path: &'static str, handler: Handler) -> Self {
-        Self::new(Method::POST, path, Audit::Event, handler)
-    }
-
-    pub(super) const fn put(path: &'static str, handler: Handler) -> Self {
-        Self::new(Method::PUT, path, Audit::Event, handler)
-    }
-
-    pub(super) const fn patch(path: &'static str, handler: Handler) -> Self {
-        Self::new(Method::PATCH, path, Audit::Event, handler)
-    }
-
-    pub(super) const fn delete(path: &'static str, handler: Handler) -> Self {
-        Self::new(Method::DELETE, path, Audit::Event, handler)
-    }
-
-    const fn new(method: Method, path: &'static str, audit: Audit, handler: Handler) -> Self {
+impl Binding {
+    pub(super) const fn new(info: RouteInfo, handler: fn(Call) -> PendingResponse) -> Self {
+        let method = match info.method {
+            routes::Method::Get => Method::GET,
+            routes::Method::Post => Method::POST,
+            routes::Method::Put => Method::PUT,
+            routes::Method::Patch => Method::PATCH,
+            routes::Method::Delete => Method::DELETE,
+        };
         Self {
             method,
-            path,
-            permission: Permission::UseHostShell,
-            audit,
+            info,
             handler,
-            is_by_customer: false,
-            merges: false,
-            names_harm: false,
-            can_wait: false,
-            is_paged: false,
         }
     }
+}
 
-    /// Admits callers who have this privilege.
-    pub(super) const fn may(self, privilege: Privilege) -> Self {
-        self.needs(Permission::Has(privilege))
+impl Deref for Binding {
+    type Target = RouteInfo;
+
+    fn deref(&self) -> &RouteInfo {
+        &self.info
     }
+}
 
-    /// Like [`Self::may`], but also admits a customer, who gets only what concerns its own systems.
-    pub(super) const fn may_in_own(self, privilege: Privilege) -> Self {
-        self.needs(Permission::HasInOwn(privilege))
+/// Starts a handler. The route only names the types, and inlining keeps its texts out of the
+/// program.
+#[inline(always)]
+pub(super) fn start<Q, B, A, H, R>(_: Route<Q, B, A>, handler: H, call: Call) -> PendingResponse
+where
+    H: Handler<Q, B>,
+    H::Future: Future<Output = Result<R, ApiError>> + Send + 'static,
+    R: Answers<A>,
+    A: 'static,
+{
+    let reply = handler.handle(call);
+    Box::pin(futures_util::TryFutureExt::map_ok(reply, R::into_response))
+}
+
+/// A function that takes a route's query `Q` and body `B`.
+pub(super) trait Handler<Q, B> {
+    type Future;
+
+    fn handle(self, call: Call) -> Self::Future;
+}
+
+/// A body for which a handler has no parameter.
+pub(super) trait NotJson {}
+
+impl NotJson for NoBody {}
+
+impl NotJson for Upload {}
+
+impl<B: NotJson, F, H: FnOnce(Call) -> F> Handler<NoQuery, B> for H {
+    type Future = F;
+
+    fn handle(self, call: Call) -> F {
+        self(call)
     }
+}
 
-    /// Accepts `?partition=`, which narrows the answer to one customer.
-    pub(super) const fn by_customer(mut self) -> Self {
-        self.is_by_customer = true;
+impl<Q, B: NotJson, F, H: FnOnce(Call, UrlQuery<Q>) -> F> Handler<UrlQuery<Q>, B> for H {
+    type Future = F;
+
+    fn handle(self, call: Call) -> F {
+        self(call, UrlQuery::default())
+    }
+}
+
+impl<B, F, H: FnOnce(Call, JsonBody<B>) -> F> Handler<NoQuery, JsonBody<B>> for H {
+    type Future = F;
+
+    fn handle(self, call: Call) -> F {
+        self(call, JsonBody::default())
+    }
+}
+
+impl<Q, B, F, H: FnOnce(Call, UrlQuery<Q>, JsonBody<B>) -> F> Handler<UrlQuery<Q>, JsonBody<B>>
+    for H
+{
+    type Future = F;
+
+    fn handle(self, call: Call) -> F {
+        self(call, UrlQuery::default(), JsonBody::default())
+    }
+}
+
+/// What a handler returns for a route whose answer is `A`.
+pub(super) trait Answers<A>: 'static {
+    fn into_response(self) -> Response;
+}
+
+impl<A: 'static> Answers<A> for Reply<A> {
+    fn into_response(self) -> Response {
+        self.into_raw()
+    }
+}
+
+impl Answers<NoContent> for Response {
+    fn into_response(self) -> Response {
         self
     }
+}
 
-    pub(super) const fn paged(mut self) -> Self {
-        self.is_paged = true;
+impl Answers<Raw> for Response {
+    fn into_response(self) -> Response {
         self
     }
+}
 
-    /// Whether `If-Match` names the entry at which the caller has read. The firewall's settings
-    /// have versions of their own.
-    pub(crate) fn takes_if_match(&self) -> bool {
-        self.audit == Audit::Event && !self.path.starts_with("/settings/firewall")
-    }
-
-    /// Marks a partial update, which is run again after a concurrent change.
-    pub(super) const fn merges(mut self) -> Self {
-        self.merges = true;
-        self
-    }
-
-    /// Accepts `?confirm=true`, without which a change with harmful side effects is refused.
-    pub(super) const fn names_harm(mut self) -> Self {
-        self.names_harm = true;
-        self
-    }
-
-    /// Accepts `?wait=`, which delays the response until the work is done.
-    pub(super) const fn waits(mut self) -> Self {
-        self.can_wait = true;
-        self
-    }
-
-    pub(super) const fn needs(mut self, permission: Permission) -> Self {
-        self.permission = permission;
-        self
-    }
-
-    pub(super) const fn audited(mut self, audit: Audit) -> Self {
-        self.audit = audit;
+impl Answers<WebSocket> for Response {
+    fn into_response(self) -> Response {
         self
     }
 }

@@ -2,37 +2,27 @@
 //! must drop them.
 
 use api_types::protection::{PostSelfTest, SelfTest};
+use api_types::routes::{self, JsonBody, SelfTestQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::Privilege;
 use log_format::ids::HostId;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::membership::parse_host;
-use super::respond;
-use super::route::{Audit, Route};
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::app::App;
 use crate::dto::selftest::self_test;
 use crate::error::ApiError;
 use crate::ports::TestStep;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::post("/selftest", |call| Box::pin(start(call)))
-        .may(Privilege::HostOperate)
-        .audited(Audit::HostLog),
-    Route::get("/selftest", |call| Box::pin(show(call))).may(Privilege::HostRead),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::START_SELF_TEST, start),
+    bind!(routes::SHOW_SELF_TEST, show),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    host: Option<String>,
-}
-
 /// Starts a test and answers at once.
-async fn start(mut call: Call) -> Result<Response, ApiError> {
-    let PostSelfTest { host } = call.json().await?;
+async fn start(mut call: Call, body: JsonBody<PostSelfTest>) -> Result<Reply<SelfTest>, ApiError> {
+    let PostSelfTest { host } = call.json(body).await?;
     respond::json(
         StatusCode::ACCEPTED,
         &run_test_step(&call.app, host, TestStep::Start).await?,
@@ -40,8 +30,8 @@ async fn start(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// The running test, or the last one.
-async fn show(call: Call) -> Result<Response, ApiError> {
-    let Query { host } = call.query()?;
+async fn show(call: Call, query: UrlQuery<SelfTestQuery>) -> Result<Reply<SelfTest>, ApiError> {
+    let SelfTestQuery { host } = call.query(query)?;
     respond::json(
         StatusCode::OK,
         &run_test_step(&call.app, host, TestStep::Show).await?,

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use api_types::access::{OneTimePassword, PostSession, Session};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use http::header::{HeaderValue, SET_COOKIE};
+use http::header::{HeaderMap, HeaderValue, SET_COOKIE};
 use log_format::event::{
     CallerIdentified, Credential, CredentialKind, RequestNoted, SessionEnd, Text, UserSignedIn,
 };
@@ -12,38 +13,29 @@ use projections::decide::{CommandBody, Refused, User, rate_limited_customers};
 use warp::reply::Response;
 
 use super::call::Call;
-use super::respond;
-use super::route::{Audit, Route};
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use super::sessions::end_local_sessions;
 use crate::app::App;
 use crate::auth::{LoginSession, OpenedSession, SignInOrigin};
-use crate::authorize::{Permission, Principal, VerifiedCredential};
+use crate::authorize::{Principal, VerifiedCredential};
 use crate::credentials;
 use crate::dto::user::me;
 use crate::error::{ApiError, Code};
 
-/// Requests to this path are audited by events of their own.
-pub(super) const PATH: &str = "/session";
-
-pub(super) const ROUTES: &[Route] = &[
-    Route::post(PATH, |call| Box::pin(sign_in(call)))
-        .needs(Permission::Public)
-        .audited(Audit::HostLog),
-    Route::get(PATH, |call| Box::pin(show(call))).needs(Permission::SignedIn),
-    Route::delete(PATH, |call| Box::pin(sign_out(call)))
-        .needs(Permission::SignedIn)
-        .audited(Audit::HostLog),
-    Route::post("/one-time-passwords", |call| Box::pin(issue_password(call)))
-        .needs(Permission::UseHostShell)
-        .audited(Audit::HostLog),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SIGN_IN, sign_in),
+    bind!(routes::SHOW_SESSION, show),
+    bind!(routes::SIGN_OUT, sign_out),
+    bind!(routes::ISSUE_PASSWORD, issue_password),
 ];
 
-async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
+async fn sign_in(mut call: Call, body: JsonBody<PostSession>) -> Result<Reply<Session>, ApiError> {
     let PostSession {
         email,
         password,
         code,
-    } = call.secret_json().await?;
+    } = call.secret_json(body).await?;
     let app = Arc::clone(&call.app);
     let address = call.request.address();
     let origin = SignInOrigin {
@@ -75,10 +67,9 @@ async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
         session: Some((key, session)),
     }
     .into_principal(&app)?;
-    with_cookie(
-        respond::json(StatusCode::OK, &describe_session(&app, &caller))?,
-        &cookie,
-    )
+    let mut reply = respond::json(StatusCode::OK, &describe_session(&app, &caller))?;
+    set_cookie(reply.headers_mut(), &cookie)?;
+    Ok(reply)
 }
 
 /// Signs a user in. Password and code come in one request, so there is no second step to skip.
@@ -176,7 +167,7 @@ fn record_failed_sign_in(call: &Call, email: Option<&str>, origin: SignInOrigin,
     }
 }
 
-async fn show(call: Call) -> Result<Response, ApiError> {
+async fn show(call: Call) -> Result<Reply<Session>, ApiError> {
     respond::json(StatusCode::OK, &describe_session(&call.app, call.caller()?))
 }
 
@@ -187,10 +178,12 @@ async fn sign_out(call: Call) -> Result<Response, ApiError> {
         return Ok(response);
     };
     end_local_sessions(&call, &[session.record.session], SessionEnd::SignedOut)?;
-    with_cookie(response, &call.app.auth.cookie().clear_cookie_header())
+    let cookie = call.app.auth.cookie().clear_cookie_header();
+    set_cookie(response.headers_mut(), &cookie)?;
+    Ok(response)
 }
 
-async fn issue_password(call: Call) -> Result<Response, ApiError> {
+async fn issue_password(call: Call) -> Result<Reply<OneTimePassword>, ApiError> {
     let app = Arc::clone(&call.app);
     let issued = tokio::task::spawn_blocking(move || app.auth.issue_password()).await;
     let password =
@@ -226,9 +219,9 @@ fn describe_session(app: &App, caller: &Principal) -> Session {
     }
 }
 
-fn with_cookie(mut response: Response, cookie: &str) -> Result<Response, ApiError> {
+fn set_cookie(headers: &mut HeaderMap, cookie: &str) -> Result<(), ApiError> {
     let value = HeaderValue::from_str(cookie)
         .map_err(|_| ApiError::new(Code::Internal, "the cookie is not valid"))?;
-    response.headers_mut().insert(SET_COOKIE, value);
-    Ok(response)
+    headers.insert(SET_COOKIE, value);
+    Ok(())
 }

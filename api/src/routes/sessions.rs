@@ -2,19 +2,18 @@
 
 use std::cmp::Reverse;
 
-use api_types::access;
+use api_types::access::{self, OpenSession};
+use api_types::routes;
 use http::StatusCode;
 use log_format::event::{SessionEnd, SessionsEnded, SignedIn};
 use log_format::ids::CredentialId;
 use projections::decide::{CommandBody, MAX_SESSIONS, RefusalText};
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::auth::MAX_SESSION_AGE;
-use crate::authorize::Permission;
 use crate::dto::page::List;
 use crate::dto::session::open_session;
 use crate::error::{ApiError, Code};
@@ -22,14 +21,13 @@ use crate::error::{ApiError, Code};
 /// The most sessions that one log entry ends: their ids fill three quarters of an event.
 const MAX_ENDED_AT_ONCE: usize = 3 * MAX_SESSIONS;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/sessions", |call| Box::pin(list(call))).needs(Permission::SignedIn),
-    Route::delete("/sessions", |call| Box::pin(end_others(call))).needs(Permission::SignedIn),
-    Route::delete("/sessions/{session}", |call| Box::pin(end_one(call)))
-        .needs(Permission::SignedIn),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_SESSIONS, list),
+    bind!(routes::END_OTHER_SESSIONS, end_others),
+    bind!(routes::END_SESSION, end_one),
 ];
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<OpenSession>>, ApiError> {
     let instead = "this endpoint shows the present; GET /log?kind=SignedIn lists earlier sign-ins";
     let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let current = current_session(&call)?;
@@ -53,7 +51,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn end_others(mut call: Call) -> Result<Response, ApiError> {
+async fn end_others(mut call: Call) -> Result<Reply<access::SessionsEnded>, ApiError> {
     call.revalidate_caller().await?;
     let current = current_session(&call)?;
     let mut others = manageable_sessions(&call)?;
@@ -61,7 +59,7 @@ async fn end_others(mut call: Call) -> Result<Response, ApiError> {
     end_sessions(call, &others).await
 }
 
-async fn end_one(mut call: Call) -> Result<Response, ApiError> {
+async fn end_one(mut call: Call) -> Result<Reply<access::SessionsEnded>, ApiError> {
     call.revalidate_caller().await?;
     let text = call.path_value("session");
     let found = manageable_sessions(&call)?
@@ -77,7 +75,10 @@ async fn end_one(mut call: Call) -> Result<Response, ApiError> {
 
 /// Ends the chosen sessions. Those of this host end even without a leader. If others are among
 /// them, all end through the log first, so that a refusal ends none.
-async fn end_sessions(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
+async fn end_sessions(
+    call: Call,
+    chosen: &[SignedIn],
+) -> Result<Reply<access::SessionsEnded>, ApiError> {
     let this_host = call.app.ports.reads.cluster().this_host;
     let local_sessions = Vec::from_iter(
         chosen

@@ -4,19 +4,21 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use api_types::protection::{PutFirewallSettings, SettingsChanged};
+use api_types::protection::{
+    FirewallSettings, FirewallSettingsPatch, PutFirewallSettings, PutPreset, SettingsChanged,
+};
+use api_types::routes::{self, JsonBody, SettingsChangeQuery, UrlQuery};
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
-use log_format::event::{GeoProtection, PortRange, Privilege, SettingChange, Text};
+use log_format::event::{GeoProtection, PortRange, SettingChange, Text};
 use projections::decide::{CommandBody, NO_TRIAL_NEEDED, RefusalText, Settings};
 use projections::{invalid_country_message, parse_country};
-use serde::Deserialize;
 use serde_json::{Map, Value};
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use super::{harm, respond, sealed_urls};
 use crate::app::App;
 use crate::dto::settings::{
@@ -25,21 +27,15 @@ use crate::dto::settings::{
 use crate::error::{ApiError, Code};
 use crate::write::IdempotentWrite;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/settings/firewall", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::put("/settings/firewall", |call| Box::pin(change(call))).may(Privilege::SettingsEdit),
-    Route::patch("/settings/firewall", |call| Box::pin(patch(call)))
-        .may(Privilege::SettingsEdit)
-        .merges(),
-    Route::put("/settings/firewall/preset", |call| {
-        Box::pin(change_to_preset(call))
-    })
-    .may(Privilege::SettingsEdit),
-    Route::post("/settings/firewall/confirm", |call| Box::pin(confirm(call)))
-        .may(Privilege::SettingsEdit),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_FIREWALL_SETTINGS, show),
+    bind!(routes::CHANGE_FIREWALL_SETTINGS, change),
+    bind!(routes::PATCH_FIREWALL_SETTINGS, patch),
+    bind!(routes::CHANGE_FIREWALL_PRESET, change_to_preset),
+    bind!(routes::CONFIRM_FIREWALL_SETTINGS, confirm),
 ];
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<FirewallSettings>, ApiError> {
     let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     let settings = context
@@ -47,18 +43,15 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     with_version_etag(context.json(&settings)?, settings.version)
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ChangeQuery {
-    #[serde(default)]
-    confirm: bool,
-}
-
-async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let ChangeQuery { confirm } = call.query()?;
+async fn change(
+    mut call: Call,
+    query: UrlQuery<SettingsChangeQuery>,
+    body: JsonBody<PutFirewallSettings>,
+) -> Result<Reply<SettingsChanged>, ApiError> {
+    let SettingsChangeQuery { confirm } = call.query(query)?;
     let remote = call.request.address();
     let expected = expected_version(&call.request.headers)?;
-    let put: PutFirewallSettings = call.json().await?;
+    let put: PutFirewallSettings = call.json(body).await?;
     check_version(&put, expected)?;
     let wanted = RequestedSettings::try_from(put)?;
     let app = Arc::clone(&call.app);
@@ -71,10 +64,14 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 
 /// Changes the settings that the body names. `If-Match` is optional, since no others are
 /// overwritten: without it, the patch is applied again after a concurrent change.
-async fn patch(mut call: Call) -> Result<Response, ApiError> {
-    let ChangeQuery { confirm } = call.query()?;
+async fn patch(
+    mut call: Call,
+    query: UrlQuery<SettingsChangeQuery>,
+    body: JsonBody<FirewallSettingsPatch>,
+) -> Result<Reply<SettingsChanged>, ApiError> {
+    let SettingsChangeQuery { confirm } = call.query(query)?;
     let remote = call.request.address();
-    let patch: Map<String, Value> = call.json().await?;
+    let patch = call.json_members(body).await?;
     let app = Arc::clone(&call.app);
     let write = call.idempotent_write()?;
     let expected = if call.request.headers.contains_key(IF_MATCH) {
@@ -123,9 +120,12 @@ fn checked_changes(
     Ok(changes)
 }
 
-async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
+async fn change_to_preset(
+    mut call: Call,
+    body: JsonBody<PutPreset>,
+) -> Result<Reply<SettingsChanged>, ApiError> {
     let expected = expected_version(&call.request.headers)?;
-    let preset = parse_preset(&call.json().await?)?;
+    let preset = parse_preset(&call.json(body).await?)?;
     let app = Arc::clone(&call.app);
     let write = call.idempotent_write()?;
     submit(
@@ -138,7 +138,7 @@ async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Makes a trial of country blocking permanent, or confirms the default settings.
-async fn confirm(call: Call) -> Result<Response, ApiError> {
+async fn confirm(call: Call) -> Result<Reply<SettingsChanged>, ApiError> {
     let app = Arc::clone(&call.app);
     let write = call.idempotent_write()?;
     let version = app.ports.reads.views().settings.current().version;
@@ -281,7 +281,7 @@ async fn submit(
     write: &IdempotentWrite,
     expected: u64,
     changes: impl FnOnce(&Settings) -> Result<Vec<SettingChange>, ApiError>,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<SettingsChanged>, ApiError> {
     let (current, applied) = {
         let views = app.ports.reads.views();
         (views.settings.current().clone(), views.applied())
@@ -378,7 +378,7 @@ fn expected_version(headers: &HeaderMap) -> Result<u64, ApiError> {
     })
 }
 
-fn with_version_etag(mut response: Response, version: u64) -> Result<Response, ApiError> {
+fn with_version_etag<T>(mut response: Reply<T>, version: u64) -> Result<Reply<T>, ApiError> {
     let tag = HeaderValue::from_str(&format!("\"{version}\""));
     let tag = tag.map_err(|_| {
         ApiError::new(

@@ -3,24 +3,24 @@
 use std::net::IpAddr;
 
 use api_types::cluster::{Device, Listener, Setup};
+use api_types::routes;
 use http::HeaderMap;
-use log_format::event::{Privilege, Text};
+use log_format::event::Text;
 use projections::decide::precedence::AddressRules;
 use projections::decide::{Verdict, precedence};
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use crate::dto::shown;
 use crate::error::ApiError;
 use crate::ports::{DeviceView, ExemptReason, MachineView, SipListener};
 use crate::request::is_proxied;
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/setup", |call| Box::pin(show(call))).may(Privilege::SettingsEdit)];
+pub(super) const ROUTES: &[Binding] = &[bind!(routes::SHOW_SETUP, show)];
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<Setup>, ApiError> {
     let instead = "this endpoint shows the machine as it is now";
     let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let MachineView { devices, listeners } = call.app.ports.reads.machine().await;

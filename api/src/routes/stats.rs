@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
+use api_types::List;
 use api_types::protection::{CountryCount, CustomerCount, EndpointCount, RateBucket};
-use log_format::event::{Privilege, Text};
+use api_types::routes::{self, PageQuery, RateQuery, UrlQuery};
+use log_format::event::Text;
 use projections::decide::Endpoints;
 use projections::read::{Bucket, Dimension, GroupValue};
-use serde::{Deserialize, Serialize};
-use warp::reply::Response;
+use serde::Serialize;
 
 use super::attack_query::AttackQuery;
 use super::call::Call;
-use super::route::Route;
+use super::respond::Reply;
+use super::route::{Binding, bind};
 use crate::dto::endpoint::EndpointLabel;
 use crate::dto::{page, shown};
 use crate::error::ApiError;
@@ -19,45 +21,42 @@ use crate::error::ApiError;
 /// The default length of a bucket, in seconds.
 const DEFAULT_BUCKET_SECONDS: u64 = 3_600;
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/stats/endpoints", |call| Box::pin(endpoints(call)))
-        .may_in_own(Privilege::SipRead)
-        .by_customer(),
-    Route::get("/stats/customers", |call| Box::pin(customers(call)))
-        .may_in_own(Privilege::SipRead)
-        .by_customer(),
-    Route::get("/stats/countries", |call| Box::pin(countries(call)))
-        .may_in_own(Privilege::SipRead)
-        .by_customer(),
-    Route::get("/stats/rate", |call| Box::pin(rate(call)))
-        .may_in_own(Privilege::SipRead)
-        .by_customer(),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::COUNT_ENDPOINTS, endpoints),
+    bind!(routes::COUNT_CUSTOMERS, customers),
+    bind!(routes::COUNT_COUNTRIES, countries),
+    bind!(routes::SHOW_RATE, rate),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn endpoints(call: Call) -> Result<Response, ApiError> {
-    count_attacks_by(call, Dimension::Endpoint, |(shared, attacks), endpoints| {
-        let endpoint = shared.endpoint()?;
-        let EndpointLabel { name, customer } = EndpointLabel::new(endpoints.of(endpoint));
-        Some(EndpointCount {
-            endpoint: endpoint.to_string(),
-            attacks,
-            name,
-            customer,
-        })
-    })
+async fn endpoints(
+    call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<EndpointCount>>, ApiError> {
+    count_attacks_by(
+        call,
+        query,
+        Dimension::Endpoint,
+        |(shared, attacks), endpoints| {
+            let endpoint = shared.endpoint()?;
+            let EndpointLabel { name, customer } = EndpointLabel::new(endpoints.of(endpoint));
+            Some(EndpointCount {
+                endpoint: endpoint.to_string(),
+                attacks,
+                name,
+                customer,
+            })
+        },
+    )
     .await
 }
 
-async fn countries(call: Call) -> Result<Response, ApiError> {
+async fn countries(
+    call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<CountryCount>>, ApiError> {
     count_attacks_by(
         call,
+        query,
         Dimension::Country,
         |(shared, attacks), _| match shared {
             GroupValue::Country(country) => Some(CountryCount {
@@ -76,12 +75,13 @@ async fn countries(call: Call) -> Result<Response, ApiError> {
 
 async fn count_attacks_by<T: Serialize>(
     mut call: Call,
+    query: UrlQuery<PageQuery>,
     by: Dimension,
     show: fn((GroupValue, usize), &Endpoints) -> Option<T>,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<List<T>>, ApiError> {
     let context = AttackQuery::begin_read(&mut call).await?;
     let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
-    let Query { page, per } = call.query()?;
+    let PageQuery { page, per } = call.query(query)?;
     let page = page::parse(page, per)?;
     let counts = attacks
         .search_blocking(move |log, filter| log.count_by(filter, by, usize::MAX))
@@ -94,10 +94,13 @@ async fn count_attacks_by<T: Serialize>(
     ))
 }
 
-async fn customers(mut call: Call) -> Result<Response, ApiError> {
+async fn customers(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<CustomerCount>>, ApiError> {
     let context = AttackQuery::begin_read(&mut call).await?;
     let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
-    let Query { page, per } = call.query()?;
+    let PageQuery { page, per } = call.query(query)?;
     let page = page::parse(page, per)?;
     let endpoints = attacks.endpoints.clone();
     let counts = attacks.search_blocking(move |log, filter| {
@@ -119,16 +122,13 @@ async fn customers(mut call: Call) -> Result<Response, ApiError> {
     ))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RateQuery {
-    seconds: Option<u64>,
-}
-
-async fn rate(mut call: Call) -> Result<Response, ApiError> {
+async fn rate(
+    mut call: Call,
+    query: UrlQuery<RateQuery>,
+) -> Result<Reply<List<RateBucket>>, ApiError> {
     let context = AttackQuery::begin_read(&mut call).await?;
     let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
-    let RateQuery { seconds } = call.query()?;
+    let RateQuery { seconds } = call.query(query)?;
     let seconds = seconds.unwrap_or(DEFAULT_BUCKET_SECONDS);
     if seconds == 0 {
         return Err(ApiError::invalid_parameter("seconds", "use 1 or more"));

@@ -1,26 +1,27 @@
-//! The route table: every endpoint with its permission, its audit and its handler.
+//! The route table: every declared route with its handler.
 //!
-//! A new endpoint is a row in the file of its resource; `RESOURCES` lists these files. A route that
-//! is not in the table does not exist. `openapi/operations/` has the summary of each.
+//! A handler is bound in the file of its resource; `RESOURCES` lists these files.
 
+use api_types::routes::PREFIX;
 use http::Method;
 use percent_encoding::percent_decode_str;
 
 use super::RESOURCES;
 use super::call::PathValues;
-use super::route::Route;
+use super::route::Binding;
 use crate::error::{ApiError, Code};
 
-pub(crate) const PREFIX: &str = "/api/v1";
-
 /// Every route of the API.
-pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {
+pub(crate) fn routes() -> impl Iterator<Item = &'static Binding> {
     RESOURCES.into_iter().flatten()
 }
 
 /// The route for a request, and the values in its path. `HEAD` takes the route of `GET`, and the
 /// server leaves out the body.
-pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathValues), ApiError> {
+pub(super) fn find(
+    method: &Method,
+    path: &str,
+) -> Result<(&'static Binding, PathValues), ApiError> {
     let method = if method == Method::HEAD {
         &Method::GET
     } else {
@@ -88,6 +89,16 @@ fn path_values(pattern: &'static str, path: &str) -> Option<PathValues> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_declared_route_has_one_handler() {
+        let name = |info: &api_types::routes::RouteInfo| (info.path, info.method.as_str());
+        let mut declared = Vec::from_iter(api_types::routes::all().map(|route| name(&route.info)));
+        let mut bound = Vec::from_iter(routes().map(|route| name(route)));
+        declared.sort_unstable();
+        bound.sort_unstable();
+        assert_eq!(declared, bound);
+    }
 
     #[test]
     fn every_route_is_found_by_its_method_and_path() {

@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use api_types::access::{PasswordLink, PostUser, PutUser, UserWritten};
+use api_types::List;
+use api_types::access::{PasswordLink, PostUser, PutUser, UserWritten, Written};
+use api_types::routes::{self, JsonBody, UrlQuery, UserListQuery};
 use http::StatusCode;
 use log_format::event::{
-    PasswordLinkIssued, Privilege, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
+    PasswordLinkIssued, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
 };
 use log_format::ids::{LogIndex, UserId};
 use projections::decide::{CommandBody, Refused, User, normalise_name, to_nfc};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
-use super::respond;
-use super::route::Route;
+use super::respond::{self, Reply};
+use super::route::{Binding, bind};
 use crate::auth::digest;
 use crate::authorize::no_leader_error;
 use crate::credentials;
@@ -28,22 +28,14 @@ pub(super) const INVITATION_LIFETIME: Duration = Duration::from_secs(24 * 3_600)
 /// How long a link that resets a password is valid.
 const RESET_LINK_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
-pub(super) const ROUTES: &[Route] = &[
-    Route::get("/users", |call| Box::pin(list(call)))
-        .paged()
-        .may(Privilege::UserRead),
-    Route::post("/users", |call| Box::pin(add(call))).may(Privilege::UserEdit),
-    Route::get("/users/{user}", |call| Box::pin(show(call))).may(Privilege::UserRead),
-    Route::put("/users/{user}", |call| Box::pin(change(call)))
-        .may(Privilege::UserEdit)
-        .merges(),
-    Route::delete("/users/{user}", |call| Box::pin(remove(call))).may(Privilege::UserEdit),
-    Route::post("/users/{user}/password-link", |call| {
-        Box::pin(issue_link(call))
-    })
-    .may(Privilege::UserEdit),
-    Route::delete("/users/{user}/totp", |call| Box::pin(reset_factor(call)))
-        .may(Privilege::UserEdit),
+pub(super) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_USERS, list),
+    bind!(routes::ADD_USER, add),
+    bind!(routes::SHOW_USER, show),
+    bind!(routes::CHANGE_USER, change),
+    bind!(routes::REMOVE_USER, remove),
+    bind!(routes::ISSUE_PASSWORD_LINK, issue_link),
+    bind!(routes::RESET_SECOND_FACTOR, reset_factor),
 ];
 
 /// Begins a read that cannot show the past.
@@ -55,27 +47,18 @@ pub(super) async fn read_present(call: &mut Call) -> Result<ReadContext, ApiErro
     .await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    #[serde(default)]
-    q: String,
-    #[serde(rename = "partition")]
-    customer: Option<String>,
-    role: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<UserListQuery>,
+) -> Result<Reply<List<api_types::access::User>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let Query {
+    let UserListQuery {
         q,
         customer,
         role,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
@@ -97,7 +80,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<api_types::access::User>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
@@ -105,8 +88,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| dto::user::user(&user, rights, &views.accounts, now)))
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let form: PostUser = call.secret_json().await?;
+async fn add(mut call: Call, body: JsonBody<PostUser>) -> Result<Reply<UserWritten>, ApiError> {
+    let form: PostUser = call.secret_json(body).await?;
     let profile = dto::user::updated_profile(&form, Profile::default())?;
     call.set_body_hash(digest(&[format!("{profile:?}").as_bytes()]));
     let write = call.idempotent_write()?;
@@ -150,8 +133,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let form: PutUser = call.json().await?;
+async fn change(mut call: Call, body: JsonBody<PutUser>) -> Result<Reply<UserWritten>, ApiError> {
+    let form: PutUser = call.json(body).await?;
     if form.password.is_some() {
         return Err(ApiError::invalid_field(
             "password",
@@ -170,7 +153,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::OK, &user_written(&call, user, None, index)?)
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove(call: Call) -> Result<Reply<Written>, ApiError> {
     let removed = UserRemoved {
         user: call.path_user()?.person(),
     };
@@ -180,7 +163,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn issue_link(call: Call) -> Result<Response, ApiError> {
+async fn issue_link(call: Call) -> Result<Reply<UserWritten>, ApiError> {
     let user = call.path_user()?;
     let (link, secret) = credentials::generate_link(
         &call.app,
@@ -202,7 +185,7 @@ async fn issue_link(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn reset_factor(call: Call) -> Result<Response, ApiError> {
+async fn reset_factor(call: Call) -> Result<Reply<Written>, ApiError> {
     let user = call.path_user()?.person();
     if call.rights()?.user == Some(user.id) {
         return Err(ApiError::new(

@@ -1,17 +1,17 @@
 //! Credentials, sessions and cross-site requests.
 
+use api_types::routes::{PREFIX, Permission};
 use http::{Method, StatusCode};
 use serde_json::json;
 
 use super::host::{Answer, Client, Host};
-use crate::authorize::Permission;
-use crate::routes::{PREFIX, Route, routes};
+use crate::routes::{Binding, routes};
 
-fn path_of(route: &Route) -> String {
+fn path_of(route: &Binding) -> String {
     [PREFIX, &route.path.replace("{address}", "192.0.2.1")].concat()
 }
 
-async fn call_route(client: &Client, route: &Route) -> Answer {
+async fn call_route(client: &Client, route: &Binding) -> Answer {
     let client = client
         .clone()
         .with_header("content-type", "application/json");

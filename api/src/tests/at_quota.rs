@@ -1,6 +1,7 @@
 //! Every route that can make a volume, a process or a task, called by a customer who is at the
 //! quota. The command line has no other way to the cluster, so this covers its commands too.
 
+use api_types::routes::PREFIX;
 use http::Method;
 use log_format::event::{Privilege, Resource};
 use serde_json::{Value, json};
@@ -9,7 +10,7 @@ use super::compute::run_due_steps;
 use super::host::Host;
 use super::remotes::{archive, host, manifest_of};
 use crate::ports::Reads;
-use crate::routes::{PREFIX, Route, routes};
+use crate::routes::{Binding, routes};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Outcome {
@@ -94,7 +95,7 @@ const ENTERING_ROUTES: [&str; 11] = [
 
 /// What a customer at the quota gets for a request with this body; `None`: the route only reads, or
 /// is not about servers.
-fn expected_outcome(route: &Route) -> Option<(Outcome, Value)> {
+fn expected_outcome(route: &Binding) -> Option<(Outcome, Value)> {
     use Outcome::{Free, ProviderOnly, Refused, Stream};
     let resource = route.path.split('/').nth(1).unwrap();
     let empty_body = json!({});

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use api_types::routes::PREFIX;
 use log_format::event::{
     AttackKind, Evidence, KnownSource, KnownSourcesSeen, NoteKind, NoteObserved, Text,
 };
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 use super::compute::{run_due_steps, set_up};
 use super::host::{Client, Host};
 use crate::ports::Reads;
-use crate::routes::{PREFIX, routes};
+use crate::routes::routes;
 
 const OFFICE: &str = "203.0.113.7";
 /// The attacker of the neighbour.

@@ -1,12 +1,13 @@
 //! What holds for every resource: an edit undoes no other, and pages skip nothing.
 
+use api_types::routes::PREFIX;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::compute::{run_due_steps, set_up};
 use super::contract::{document, operations};
 use super::host::Host;
-use crate::routes::{PREFIX, routes};
+use crate::routes::routes;
 
 /// The names of an operation's parameters, in lower case.
 fn parameters(document: &Value, operation: &Value) -> Vec<String> {

@@ -1,10 +1,11 @@
 //! Every route with every role, inside and outside the customer, by session and by token.
 
+use api_types::routes::PREFIX;
 use http::Method;
 use serde_json::json;
 
 use super::host::{Client, Host};
-use crate::routes::{PREFIX, Route, routes};
+use crate::routes::{Binding, routes};
 
 const ROLES: [(char, &str); 7] = [
     ('A', "administrator"),
@@ -21,7 +22,7 @@ const OPERATING_ROLES: &str = "AOPp";
 
 /// The roles that may call a route, and whether its object is in the customer `system`. This is
 /// written apart from the route table on purpose: a new resource must be named in both.
-fn allowed_roles_and_scope(route: &Route) -> (&'static str, bool) {
+fn allowed_roles_and_scope(route: &Binding) -> (&'static str, bool) {
     let is_read = route.method == Method::GET;
     let by_method = |read, write| if is_read { read } else { write };
     let has_object = route.path.contains('{');
@@ -97,7 +98,7 @@ fn allowed_roles_and_scope(route: &Route) -> (&'static str, bool) {
     }
 }
 
-fn is_customer_protection_route(route: &Route) -> bool {
+fn is_customer_protection_route(route: &Binding) -> bool {
     let part = route
         .path
         .strip_prefix("/partitions/{partition}/")
@@ -107,7 +108,7 @@ fn is_customer_protection_route(route: &Route) -> bool {
     })
 }
 
-fn enters_a_server(route: &Route) -> bool {
+fn enters_a_server(route: &Binding) -> bool {
     [
         "/vps/{vps}/exec",
         "/vps/{vps}/screen",
@@ -122,7 +123,7 @@ fn enters_a_server(route: &Route) -> bool {
 }
 
 /// The route's path with objects that exist in `system`, as far as rights depend on them.
-async fn path_of(host: &Host, route: &Route) -> String {
+async fn path_of(host: &Host, route: &Binding) -> String {
     let mut path = [PREFIX, route.path]
         .concat()
         .replace("{role}", "viewer")
@@ -155,7 +156,7 @@ enum Via {
 }
 
 /// The expected status: 403, 404, or `None` if the caller is admitted.
-fn expected_refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
+fn expected_refusal(route: &Binding, role: char, customer: &str, via: Via) -> Option<u16> {
     let (roles, is_in_system) = allowed_roles_and_scope(route);
     let path = route.path;
     let is_public = route.method == Method::POST && ["/session", "/password"].contains(&path);
@@ -250,7 +251,7 @@ async fn check_every_route(host: &Host, client: Client, role: char, customer: &s
     } else {
         "/me/tokens"
     };
-    let mut routes: Vec<&Route> = routes().collect();
+    let mut routes: Vec<&Binding> = routes().collect();
     routes.sort_by_key(|route| route.method == Method::DELETE && route.path == own_credential);
     for route in routes {
         let path = path_of(host, route).await;

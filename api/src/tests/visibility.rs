@@ -1,12 +1,13 @@
 //! The people and servers of a customer stay hidden from the readers of other customers.
 
+use api_types::routes::PREFIX;
 use log_format::event::{Event, Kind, NetworkPolicy, NetworkPolicySet, PacketsFiltered, QuotasSet};
 use serde_json::json;
 
 use super::compute::{run_due_steps, set_up};
 use super::host::Host;
 use crate::ports::Reads;
-use crate::routes::{PREFIX, routes};
+use crate::routes::routes;
 use crate::visibility::Viewer;
 
 /// The protected systems of every customer, a stream without an end, and a text with examples.

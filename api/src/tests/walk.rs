@@ -18,6 +18,7 @@
 
 use std::time::Duration;
 
+use api_types::routes::PREFIX;
 use engine_protocol::{ImportResult, Manifest};
 use http::{Method, StatusCode};
 use log_format::event::{AlertsRaised, BridgeState, StoreKind};
@@ -34,7 +35,6 @@ use super::whole::changes_since;
 use super::world::START;
 use crate::auth::totp;
 use crate::ports::Reads;
-use crate::routes::PREFIX;
 
 const JSON: &str = "application/json";
 const BYTES: &str = "application/octet-stream";

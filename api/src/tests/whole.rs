@@ -1,5 +1,6 @@
 //! A request takes effect completely or not at all, and changes only what it names.
 
+use api_types::routes::PREFIX;
 use http::Method;
 use log_format::event::Kind;
 use log_format::ids::LogIndex;
@@ -8,7 +9,6 @@ use serde_json::{Value, json};
 
 use super::host::{Answer, Host};
 use super::remotes::host;
-use crate::routes::PREFIX;
 
 /// The events that a host writes about requests and their callers, whatever the outcome.
 const BOOKKEEPING_KINDS: [Kind; 5] = [

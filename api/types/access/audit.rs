@@ -144,3 +144,18 @@ pub struct PutAuditRetention {
     #[serde(deserialize_with = "Option::deserialize")]
     pub days: Option<u32>,
 }
+
+#[cfg(feature = "schemas")]
+impl schemars::JsonSchema for PutAuditRetention {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "PutAuditRetention".into()
+    }
+
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        generator.subschema_for::<AuditRetention>()
+    }
+}

@@ -71,3 +71,24 @@ pub struct HostProcess {
     /// Null for a process of the host itself.
     pub server: Option<ServerName>,
 }
+
+/// The resolution of a history.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum HistoryStep {
+    /// One sample a minute, for a day.
+    #[default]
+    Minute,
+    /// One sample an hour, for 90 days.
+    Hour,
+}
+
+impl HistoryStep {
+    /// The length of one step.
+    pub const fn seconds(self) -> u32 {
+        match self {
+            Self::Minute => 60,
+            Self::Hour => 3_600,
+        }
+    }
+}

@@ -179,6 +179,21 @@ pub struct PutFirewallSettings {
     pub version: Option<u64>,
 }
 
+#[cfg(feature = "schemas")]
+impl schemars::JsonSchema for PutFirewallSettings {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "PutFirewallSettings".into()
+    }
+
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        generator.subschema_for::<FirewallSettings>()
+    }
+}
+
 impl PutFirewallSettings {
     /// The request that changes none of these settings.
     pub fn keeping(settings: &FirewallSettings) -> Self {

@@ -9,13 +9,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_types::routes::{AuditExportQuery, UrlQuery};
 use futures_util::stream;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use log_format::event::Privilege;
 use log_format::ids::LogIndex;
 use projections::audit::{Filter, Found, Query, Reader};
 use projections::decide::Rights;
-use serde::Deserialize;
 use thiserror::Error;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -34,17 +34,6 @@ const LAST_EVENT_ID: &str = "last-event-id";
 /// The pause between two reads when following the log, which may grow thousands of times a second.
 const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ExportQuery {
-    format: Option<String>,
-    from: Option<u64>,
-    #[serde(default)]
-    follow: bool,
-    #[serde(default)]
-    pseudonymise: bool,
-}
-
 /// What a file holds.
 enum Contents {
     Proof(ChunkStream),
@@ -62,9 +51,12 @@ struct Records {
 #[error("the export is not complete")]
 struct ExportAborted;
 
-pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn open(
+    mut call: Call,
+    url_query: UrlQuery<AuditExportQuery>,
+) -> Result<Response, ApiError> {
     let (context, mut query) = search::take_search_parameters(&mut call).await?;
-    let parameters: ExportQuery = call.query()?;
+    let parameters: AuditExportQuery = call.query(url_query)?;
     let resumed = call
         .request
         .header(LAST_EVENT_ID)
@@ -120,7 +112,7 @@ fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
 fn open_proof(
     call: &Call,
     query: Query,
-    parameters: &ExportQuery,
+    parameters: &AuditExportQuery,
 ) -> Result<ChunkStream, ApiError> {
     if !call.rights()?.has_access_to_all() {
         let advice =
@@ -151,7 +143,7 @@ fn open_proof(
 fn plan_records(
     app: &App,
     mut query: Query,
-    parameters: &ExportQuery,
+    parameters: &AuditExportQuery,
 ) -> Result<Records, ApiError> {
     let name = parameters.format.as_deref().unwrap_or("jsonl");
     let format = Format::from_name(name).ok_or_else(|| {

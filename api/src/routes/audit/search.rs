@@ -43,7 +43,7 @@ pub(super) async fn take_search_parameters(
         until,
         result,
         automatic,
-    } = call.query()?;
+    } = call.request.query()?;
     let is_other = |pair: &&str| !NAMES.contains(&pair.split('=').next().unwrap_or_default());
     call.request.query = call
         .request

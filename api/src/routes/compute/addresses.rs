@@ -2,47 +2,46 @@
 
 use std::net::IpAddr;
 
+use api_types::access::Written;
 use api_types::compute::{PostServerAddress, PutServerAddress};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use log_format::event::Privilege;
 use projections::decide::{CommandBody, ComputeCommand};
-use warp::reply::Response;
 
 use super::server::parse_nic_request;
 use super::{parse_field, probes};
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/addresses", |call| Box::pin(add_address(call)))
-        .may(Privilege::ServerEdit),
-    Route::put("/vps/{vps}/addresses/{address}", |call| {
-        Box::pin(change_address(call))
-    })
-    .may(Privilege::ServerEdit),
-    Route::delete("/vps/{vps}/addresses/{address}", |call| {
-        Box::pin(remove_address(call))
-    })
-    .may(Privilege::ServerEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::ADD_SERVER_ADDRESS, add_address),
+    bind!(routes::CHANGE_SERVER_ADDRESS, change_address),
+    bind!(routes::REMOVE_SERVER_ADDRESS, remove_address),
 ];
 
-async fn add_address(mut call: Call) -> Result<Response, ApiError> {
+async fn add_address(
+    mut call: Call,
+    body: JsonBody<PostServerAddress>,
+) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let PostServerAddress {
         network,
         address,
         mac,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     submit_address_change(call, ComputeCommand::AddAddress { server, request }).await
 }
 
-async fn change_address(mut call: Call) -> Result<Response, ApiError> {
+async fn change_address(
+    mut call: Call,
+    body: JsonBody<PutServerAddress>,
+) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let old = address_from_path(&call)?;
-    let PutServerAddress { network, address } = call.json().await?;
+    let PutServerAddress { network, address } = call.json(body).await?;
     let request = parse_nic_request(network, address.as_deref(), None)?;
     submit_address_change(
         call,
@@ -55,7 +54,7 @@ async fn change_address(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
+async fn remove_address(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let address = address_from_path(&call)?;
     call.submit_compute(
@@ -65,7 +64,10 @@ async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn submit_address_change(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {
+async fn submit_address_change(
+    call: Call,
+    command: ComputeCommand,
+) -> Result<Reply<Written>, ApiError> {
     let write = call.idempotent_write()?;
     let app = call.app.clone();
     respond::written(

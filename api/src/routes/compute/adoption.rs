@@ -3,11 +3,11 @@
 use api_types::compute::{
     self as dto, HoldingAdopted, HoldingNetwork, PoolAdoption, PostAdoption, PostHolding,
 };
+use api_types::routes::{self, HoldingQuery, JsonBody, UrlQuery};
 use engine_protocol::{Manifest, ManifestAddress, StoredCopy, StoredServer, image_pool};
 use http::StatusCode;
 use log_format::event::{
-    BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, ServerSpec, SnapshotPurpose,
-    StoreKind,
+    BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, ServerSpec, SnapshotPurpose, StoreKind,
 };
 use log_format::ids::{ClusterId, RecoveryPointId, ServerId};
 use projections::decide::{
@@ -15,8 +15,6 @@ use projections::decide::{
     NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
 };
 use projections::plan::manifests::Manifests;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::archives::{nic_for, settings_not_kept};
 use super::server_access::api_error;
@@ -25,20 +23,13 @@ use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/storage/adoptions", |call| Box::pin(adopt_pool(call)))
-        .may(Privilege::StorageEdit),
-    Route::get("/storage/pools/{name}/holdings", |call| {
-        Box::pin(list_holdings(call))
-    })
-    .may(Privilege::StorageEdit),
-    Route::post("/storage/pools/{name}/holdings/{id}", |call| {
-        Box::pin(adopt_holding(call))
-    })
-    .may(Privilege::StorageEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::ADOPT_POOL, adopt_pool),
+    bind!(routes::LIST_HOLDINGS, list_holdings),
+    bind!(routes::ADOPT_HOLDING, adopt_holding),
 ];
 
 /// The memory of a server that no manifest describes.
@@ -46,8 +37,11 @@ const ASSUMED_MEMORY_BYTES: u64 = 512 << 20;
 /// The name of an adopted pool, and the prefix of generated names.
 const ADOPTED: &str = "adopted";
 
-async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
-    let PostAdoption { path, host, name } = call.json().await?;
+async fn adopt_pool(
+    mut call: Call,
+    body: JsonBody<PostAdoption>,
+) -> Result<Reply<PoolAdoption>, ApiError> {
+    let PostAdoption { path, host, name } = call.json(body).await?;
     require_all_customers(call.rights()?)?;
     let app = call.app.clone();
     let write = call.idempotent_write()?;
@@ -170,14 +164,11 @@ async fn fetch_stored_servers(
     Ok((place, holdings))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct HoldingQuery {
-    host: Option<String>,
-}
-
-async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
-    let HoldingQuery { host } = call.query()?;
+async fn list_holdings(
+    mut call: Call,
+    query: UrlQuery<HoldingQuery>,
+) -> Result<Reply<List<dto::Holding>>, ApiError> {
+    let HoldingQuery { host } = call.query(query)?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let now = call.app.ports.reads.now();
     let views = call.app.ports.reads.views();
@@ -388,7 +379,10 @@ impl<'a> AdoptionCandidate<'a> {
     }
 }
 
-async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
+async fn adopt_holding(
+    mut call: Call,
+    body: JsonBody<PostHolding>,
+) -> Result<Reply<HoldingAdopted>, ApiError> {
     let PostHolding {
         host,
         name,
@@ -397,7 +391,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         isolated,
         start,
         keep_settings,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let app = call.app.clone();
     let write = call.idempotent_write()?;

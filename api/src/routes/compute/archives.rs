@@ -9,7 +9,9 @@
 mod head;
 mod passes;
 
+use api_types::access::Written;
 use api_types::compute::StartedTask;
+use api_types::routes::{self, ServerExportQuery, ServerImportQuery, UrlQuery};
 use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, EpochToken, ImportResult, Manifest, RepositorySession};
@@ -25,7 +27,6 @@ use projections::decide::{
     SYSTEM, Trusted, dropped_settings, normalise_name,
 };
 use projections::plan::manifests::Manifests;
-use serde::Deserialize;
 use warp::reply::Response;
 
 use self::head::Head;
@@ -40,37 +41,24 @@ use super::{find_host, find_point, start_task};
 use crate::app::App;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/export", |call| Box::pin(export_server(call)))
-        .may(Privilege::ServerEnter),
-    Route::get("/points/{point}/export", |call| {
-        Box::pin(export_by_id(call))
-    })
-    .may(Privilege::ServerEnter),
-    Route::post("/vps-imports", |call| Box::pin(import(call))).may(Privilege::ServerEdit),
-    Route::get("/vps/{vps}/import", |call| {
-        Box::pin(passes::list_files(call))
-    })
-    .may(Privilege::ServerEnter),
-    Route::put("/vps/{vps}/import", |call| {
-        Box::pin(passes::receive_pass(call))
-    })
-    .may(Privilege::ServerEnter),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::EXPORT_SERVER, export_server),
+    bind!(routes::EXPORT_POINT, export_by_id),
+    bind!(routes::IMPORT_SERVER, import),
+    bind!(routes::LIST_IMPORTED_FILES, passes::list_files),
+    bind!(routes::UPDATE_IMPORTED_SERVER, passes::receive_pass),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ExportQuery {
-    point: Option<String>,
-}
-
-async fn export_server(mut call: Call) -> Result<Response, ApiError> {
-    if let ExportQuery {
+async fn export_server(
+    mut call: Call,
+    query: UrlQuery<ServerExportQuery>,
+) -> Result<Response, ApiError> {
+    if let ServerExportQuery {
         point: Some(point_name),
-    } = call.query()?
+    } = call.query(query)?
     {
         call.catch_up_with_log().await;
         let point = find_readable_point(
@@ -169,31 +157,6 @@ async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, 
     .await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ImportQuery {
-    name: Option<String>,
-    network: Option<String>,
-    address: Option<String>,
-    #[serde(default)]
-    isolated: bool,
-    host: Option<String>,
-    pool: Option<String>,
-    #[serde(rename = "partition")]
-    customer: Option<String>,
-    start: Option<bool>,
-    #[serde(default)]
-    with_trunks: bool,
-    #[serde(default)]
-    keep_settings: bool,
-    disk_bytes: Option<u64>,
-    memory_bytes: Option<u64>,
-    mac: Option<String>,
-    check: Option<String>,
-    #[serde(default)]
-    dry_run: bool,
-}
-
 /// The server's primary NIC; `None` if it gets no network, since it had none or is `isolated`.
 pub(super) fn nic_for(
     had_nic: bool,
@@ -212,13 +175,16 @@ pub(super) fn nic_for(
 
 /// A client that disconnects drops its handler, but the task that it has started must still be
 /// cancelled.
-async fn import(mut call: Call) -> Result<Response, ApiError> {
-    if call.query::<ImportQuery>()?.dry_run {
-        return dry_run_import(call).await;
+async fn import(
+    mut call: Call,
+    query: UrlQuery<ServerImportQuery>,
+) -> Result<Reply<StartedTask>, ApiError> {
+    if call.query(query)?.dry_run {
+        return Ok(dry_run_import(call, query).await?.into_other_answer());
     }
     let work = async move {
         let mut parts = call.request.body.take_chunks();
-        let started = import_from(&mut call, &mut parts).await;
+        let started = import_from(&mut call, query, &mut parts).await;
         if started.is_err() {
             discard_rest(parts);
         }
@@ -231,9 +197,12 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Asks the leader whether it would accept a machine's root file system with these settings.
-async fn dry_run_import(mut call: Call) -> Result<Response, ApiError> {
+async fn dry_run_import(
+    mut call: Call,
+    query: UrlQuery<ServerImportQuery>,
+) -> Result<Reply<Written>, ApiError> {
     discard_rest(call.request.body.take_chunks());
-    let query: ImportQuery = call.query()?;
+    let query: ServerImportQuery = call.query(query)?;
     let wanted = parse_nic_request(
         query.network.clone(),
         query.address.as_deref(),
@@ -258,8 +227,12 @@ async fn dry_run_import(mut call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTask, ApiError> {
-    let query: ImportQuery = call.query()?;
+async fn import_from(
+    call: &mut Call,
+    query: UrlQuery<ServerImportQuery>,
+    parts: &mut BodyParts,
+) -> Result<StartedTask, ApiError> {
+    let query: ServerImportQuery = call.query(query)?;
     let wanted = parse_nic_request(
         query.network.clone(),
         query.address.as_deref(),
@@ -332,7 +305,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
 /// migrated server stays off, since the old machine may still be in service. Its address is left
 /// unset, since its files may name one.
 fn incoming_server(
-    query: &ImportQuery,
+    query: &ServerImportQuery,
     manifest: Option<&Manifest>,
     nic: Option<NicRequest>,
 ) -> Result<IncomingServer, ApiError> {

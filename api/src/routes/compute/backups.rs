@@ -2,16 +2,16 @@
 
 use std::cmp::Reverse;
 
-use api_types::compute::{DatasetWritten, PostDataset, PostRestore};
+use api_types::access::Written;
+use api_types::compute::{DatasetWritten, Point, PostDataset, PostRestore, StartedTask};
+use api_types::routes::{self, BackupListQuery, JsonBody, RemoveDatasetQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::{Dataset, PoolRef, Privilege, RecoveryPoint, Retention, SnapshotPurpose};
+use log_format::event::{Dataset, PoolRef, RecoveryPoint, Retention, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, normalise_name,
 };
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::archives::settings_not_kept_by_task;
 use super::repositories::{self, NewRepository};
@@ -23,28 +23,17 @@ use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/datasets", |call| Box::pin(list_datasets(call))).may(Privilege::HostRead),
-    Route::post("/datasets", |call| Box::pin(add_dataset(call))).may(Privilege::ReplicationEdit),
-    Route::delete("/datasets/{dataset}", |call| Box::pin(remove_dataset(call)))
-        .may(Privilege::ReplicationEdit),
-    Route::get("/backups", |call| Box::pin(list_backups(call)))
-        .paged()
-        .may(Privilege::ServerRead)
-        .by_customer(),
-    Route::post("/points/{point}/restore", |call| {
-        Box::pin(restore_point(call))
-    })
-    .may(Privilege::ServerEdit)
-    .waits(),
-    Route::post("/points/{point}/check", |call| Box::pin(check_point(call)))
-        .may(Privilege::ServerEdit)
-        .waits(),
-    Route::delete("/points/{point}", |call| Box::pin(remove_point(call)))
-        .may(Privilege::ReplicationEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_DATASETS, list_datasets),
+    bind!(routes::ADD_DATASET, add_dataset),
+    bind!(routes::REMOVE_DATASET, remove_dataset),
+    bind!(routes::LIST_BACKUPS, list_backups),
+    bind!(routes::RESTORE_POINT, restore_point),
+    bind!(routes::CHECK_POINT, check_point),
+    bind!(routes::REMOVE_POINT, remove_point),
 ];
 
 /// [`Retention::last`] after a request. If it names only one of `keep_recent` and `keep_last`, that
@@ -88,7 +77,9 @@ fn parse_retention(form: &PostDataset) -> Result<Retention, ApiError> {
     })
 }
 
-async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
+async fn list_datasets(
+    mut call: Call,
+) -> Result<Reply<List<api_types::compute::Dataset>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let sees_all = call.rights()?.has_access_to_all();
@@ -114,8 +105,11 @@ pub(super) fn first_pool(app: &App, host: HostId) -> String {
         .unwrap_or_default()
 }
 
-async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
-    let form: PostDataset = call.json().await?;
+async fn add_dataset(
+    mut call: Call,
+    body: JsonBody<PostDataset>,
+) -> Result<Reply<DatasetWritten>, ApiError> {
+    let form: PostDataset = call.json(body).await?;
     call.catch_up_with_log().await;
     let host = named_or_local_host(&call.app, form.host.as_deref())?;
     let retention = parse_retention(&form)?;
@@ -166,15 +160,11 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RemoveDatasetQuery {
-    #[serde(default)]
-    with_backups: bool,
-}
-
-async fn remove_dataset(call: Call) -> Result<Response, ApiError> {
-    let RemoveDatasetQuery { with_backups } = call.query()?;
+async fn remove_dataset(
+    call: Call,
+    query: UrlQuery<RemoveDatasetQuery>,
+) -> Result<Reply<Written>, ApiError> {
+    let RemoveDatasetQuery { with_backups } = call.query(query)?;
     let name = call.path_value("dataset").to_owned();
     call.submit_compute(
         StatusCode::OK,
@@ -183,24 +173,17 @@ async fn remove_dataset(call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct BackupListQuery {
-    dataset: Option<String>,
-    #[serde(rename = "vps")]
-    server: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
+async fn list_backups(
+    mut call: Call,
+    query: UrlQuery<BackupListQuery>,
+) -> Result<Reply<List<Point>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let BackupListQuery {
         dataset,
         server,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let page = page::parse(page, per)?;
     let rights = call.rights()?;
     let now = context.now();
@@ -237,7 +220,10 @@ async fn point_from_path(call: &mut Call) -> Result<RecoveryPointId, ApiError> {
     )
 }
 
-async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
+async fn restore_point(
+    mut call: Call,
+    body: JsonBody<PostRestore>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let point = point_from_path(&mut call).await?;
     let PostRestore {
         name,
@@ -248,7 +234,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         with_trunks,
         keep_settings,
         customer,
-    } = call.json().await?;
+    } = call.json(body).await?;
     if replace {
         if isolated
             || with_trunks
@@ -314,12 +300,12 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     super::accepted_response(&started, &started)
 }
 
-async fn check_point(mut call: Call) -> Result<Response, ApiError> {
+async fn check_point(mut call: Call) -> Result<Reply<StartedTask>, ApiError> {
     let point = point_from_path(&mut call).await?;
     call.submit_task(ComputeCommand::RestoreTest(point)).await
 }
 
-async fn remove_point(mut call: Call) -> Result<Response, ApiError> {
+async fn remove_point(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let point = point_from_path(&mut call).await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::RemovePoint(point))
         .await

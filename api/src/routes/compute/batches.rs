@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use api_types::compute::{PostServerBatch, PostWhenIdle, UpdateOutput};
+use api_types::access::Written;
+use api_types::compute::{Batch, PostServerBatch, PostWhenIdle, UpdateOutput};
+use api_types::routes::{self, JsonBody, PageQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{BatchAction, BatchWork, Privilege, UpdateCommand};
 use log_format::ids::{BatchId, ServerId};
@@ -12,7 +14,6 @@ use projections::decide::{
     MAX_BATCH_SERVERS, Refused, SYSTEM, Task,
 };
 use projections::read::{Page, ReadModels};
-use warp::reply::Response;
 
 use super::idle::idle_deadline;
 use super::{
@@ -27,23 +28,17 @@ use crate::packages;
 use crate::ports::{UPDATE_COMMAND, UPDATE_OUTPUT};
 use crate::routes::App;
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
 // The two commands check for the privilege that the batch's action needs.
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::ServerRead),
-    Route::post("/vps-batches", |call| Box::pin(start_batch(call))).may(Privilege::ServerRead),
-    Route::get("/vps-batches/{id}", |call| Box::pin(show(call)))
-        .paged()
-        .may(Privilege::ServerRead),
-    Route::get("/vps-batches/{id}/outputs/{vps}", |call| {
-        Box::pin(show_output(call))
-    })
-    .may(Privilege::ServerEnter),
-    Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call)))
-        .may(Privilege::ServerRead),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_BATCHES, list),
+    bind!(routes::ORDER_BATCH, start_batch),
+    bind!(routes::SHOW_BATCH, show),
+    bind!(routes::SHOW_UPDATE_OUTPUT, show_output),
+    bind!(routes::CANCEL_BATCH, cancel),
 ];
 
 /// Enough for the ids of the largest batch, each on a line of its own.
@@ -78,9 +73,12 @@ fn find_servers(call: &Call, name_or_id: &[String]) -> Result<Vec<ServerId>, Api
         .collect()
 }
 
-async fn start_batch(mut call: Call) -> Result<Response, ApiError> {
+async fn start_batch(
+    mut call: Call,
+    body: JsonBody<PostServerBatch>,
+) -> Result<Reply<Batch>, ApiError> {
     call.request.body.set_max_bytes(MAX_BODY_BYTES);
-    let mut form: PostServerBatch = call.json().await?;
+    let mut form: PostServerBatch = call.json(body).await?;
     if !form.command.is_empty() {
         call.mark_body_secret()?;
     }
@@ -222,7 +220,7 @@ async fn update_command(
     }))
 }
 
-async fn show_output(mut call: Call) -> Result<Response, ApiError> {
+async fn show_output(mut call: Call) -> Result<Reply<UpdateOutput>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let server_name = call.path_value("vps");
@@ -268,7 +266,7 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(mut call: Call) -> Result<Reply<List<Batch>>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
@@ -302,19 +300,19 @@ fn batch_from_path(call: &Call, views: &ReadModels) -> Result<BatchId, ApiError>
     )
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call, query: UrlQuery<PageQuery>) -> Result<Reply<Batch>, ApiError> {
     let context = read_present(&mut call).await?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let batch = views.compute.inventory().batch(batch_from_path(&call, views)?);
-        Ok::<_, ApiError>(
-            batch.map(|batch| ComputeView::new(views, now).batch(batch, &call.pages, page)),
-        )
+        let id = batch_from_path(&call, views)?;
+        let batch = views.compute.inventory().batch(id);
+        let batch = batch.ok_or_else(|| Refused::NotFound("batch", id.to_string()))?;
+        Ok::<_, ApiError>(ComputeView::new(views, now).batch(batch, &call.pages, page))
     })?)
 }
 
-async fn cancel(mut call: Call) -> Result<Response, ApiError> {
+async fn cancel(mut call: Call) -> Result<Reply<Written>, ApiError> {
     call.catch_up_with_log().await;
     let id = batch_from_path(&call, &call.app.ports.reads.views())?;
     call.submit_compute(

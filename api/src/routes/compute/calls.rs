@@ -12,10 +12,9 @@ use std::collections::BTreeMap;
 use api_types::compute::{
     CallFilter, CallList, CallQuality, CallRecord, CallTrace, QualityPoint, QualitySeries,
 };
+use api_types::routes::{self, CallListQuery, QualityQuery, TraceQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::Privilege;
 use projections::decide::Refused;
-use serde::Deserialize;
 use warp::reply::Response;
 
 use self::fan_out::{Scope, query_calls};
@@ -24,52 +23,31 @@ use crate::error::ApiError;
 use crate::ports::CallQuestion;
 use crate::routes::call::Call;
 use crate::routes::past::parse_instant;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/calls", |call| Box::pin(list(call)))
-        .may(Privilege::CallsRead)
-        .by_customer(),
-    Route::get("/calls/trace", |call| Box::pin(show_trace(call))).may(Privilege::CallsRead),
-    Route::get("/calls/capture", |call| Box::pin(download_trace(call))).may(Privilege::CallsRead),
-    Route::get("/calls/quality", |call| Box::pin(show_quality(call))).may(Privilege::CallsRead),
-    Route::get("/calls/settings", |call| Box::pin(settings::show(call))).may(Privilege::HostRead),
-    Route::patch("/calls/settings", |call| Box::pin(settings::change(call)))
-        .may(Privilege::SettingsEdit)
-        .names_harm(),
-    Route::get("/partitions/{partition}/calls", |call| {
-        Box::pin(settings::show(call))
-    })
-    .may(Privilege::ServerRead),
-    Route::patch("/partitions/{partition}/calls", |call| {
-        Box::pin(settings::change(call))
-    })
-    .may(Privilege::ServerEdit)
-    .names_harm(),
-    Route::get("/partitions/{partition}/tolls", |call| {
-        Box::pin(settings::show_toll_fraud_settings(call))
-    })
-    .may(Privilege::ServerRead),
-    Route::put("/partitions/{partition}/tolls", |call| {
-        Box::pin(settings::set_toll_fraud_settings(call))
-    })
-    .may(Privilege::SettingsEdit),
-    Route::get("/calls/home", |call| Box::pin(settings::show_home(call))).may(Privilege::HostRead),
-    Route::put("/calls/home", |call| Box::pin(settings::set_home(call)))
-        .may(Privilege::SettingsEdit),
-    Route::get("/partitions/{partition}/home", |call| {
-        Box::pin(settings::show_home(call))
-    })
-    .may(Privilege::ServerRead),
-    Route::put("/partitions/{partition}/home", |call| {
-        Box::pin(settings::set_home(call))
-    })
-    .may(Privilege::SettingsEdit),
-    Route::post("/vps/{vps}/allow-calls", |call| {
-        Box::pin(settings::allow_calls(call))
-    })
-    .may(Privilege::ServerEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_CALLS, list),
+    bind!(routes::GET_CALL_TRACE, show_trace),
+    bind!(routes::GET_CALL_CAPTURE, download_trace),
+    bind!(routes::GET_CALL_QUALITY, show_quality),
+    bind!(routes::GET_CALL_SETTINGS, settings::show),
+    bind!(routes::SET_CALL_SETTINGS, settings::change),
+    bind!(routes::GET_CUSTOMER_CALL_SETTINGS, settings::show),
+    bind!(routes::SET_CUSTOMER_CALL_SETTINGS, settings::change),
+    bind!(
+        routes::GET_CUSTOMER_TOLLS,
+        settings::show_toll_fraud_settings
+    ),
+    bind!(
+        routes::SET_CUSTOMER_TOLLS,
+        settings::set_toll_fraud_settings
+    ),
+    bind!(routes::GET_HOME, settings::show_home),
+    bind!(routes::SET_HOME, settings::set_home),
+    bind!(routes::GET_CUSTOMER_HOME, settings::show_home),
+    bind!(routes::SET_CUSTOMER_HOME, settings::set_home),
+    bind!(routes::ALLOW_SERVER_CALLS, settings::allow_calls),
 ];
 
 /// The default number of calls on a page.
@@ -82,23 +60,6 @@ const MAX_TEXT_BYTES: usize = 256;
 const HOUR_MICROS: u64 = 3_600_000_000;
 /// Two hosts that see the same system record each of its messages at most this far apart.
 const DUPLICATE_WINDOW_MICROS: u64 = 150_000;
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct ListQuery {
-    #[serde(rename = "vps")]
-    server: Option<String>,
-    system: Option<String>,
-    account: Option<String>,
-    number: Option<String>,
-    failed: bool,
-    bad: bool,
-    since: Option<String>,
-    until: Option<String>,
-    before: Option<String>,
-    limit: Option<usize>,
-    format: Option<String>,
-}
 
 fn parse_text_parameter(
     parameter: &str,
@@ -127,8 +88,8 @@ fn parse_time_as_micros(parameter: &str, value: Option<String>) -> Result<Option
     Ok(Some(time.nanos() / 1_000))
 }
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let ListQuery {
+async fn list(mut call: Call, query: UrlQuery<CallListQuery>) -> Result<Reply<CallList>, ApiError> {
+    let CallListQuery {
         server,
         system,
         account,
@@ -140,7 +101,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         before,
         limit,
         format,
-    } = call.query()?;
+    } = call.query(query)?;
     let (is_csv, default_limit, max_limit) = match format.as_deref() {
         None | Some("json") => (false, DEFAULT_CALLS, MAX_CALLS),
         Some("csv") => (true, MAX_EXPORTED, MAX_EXPORTED),
@@ -184,10 +145,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         for (_, call) in &answer.calls {
             call.push_csv(&mut text);
         }
-        return Ok(with_file_name(
-            respond::with_body("text/csv; charset=utf-8", text),
-            "calls.csv",
-        ));
+        let csv = respond::with_body("text/csv; charset=utf-8", text);
+        return Ok(Reply::in_other_form(with_file_name(csv, "calls.csv")));
     }
     let items = answer.calls.into_iter().map(|(_, call)| call).collect();
     respond::json(
@@ -200,25 +159,17 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct TraceQuery {
-    #[serde(rename = "vps")]
-    server: Option<String>,
-    system: Option<String>,
-    call: Option<String>,
-    account: Option<String>,
-    after: u64,
-}
-
-async fn fetch_trace(request: &mut Call) -> Result<CallTrace, ApiError> {
+async fn fetch_trace(
+    request: &mut Call,
+    query: UrlQuery<TraceQuery>,
+) -> Result<CallTrace, ApiError> {
     let TraceQuery {
         server,
         system,
         call,
         account,
         after,
-    } = request.query()?;
+    } = request.query(query)?;
     let id = parse_text_parameter("call", call)?;
     let question = match (id.clone(), parse_text_parameter("account", account)?) {
         (Some(id), None) => CallQuestion::Call(id, after),
@@ -254,12 +205,15 @@ async fn fetch_trace(request: &mut Call) -> Result<CallTrace, ApiError> {
     })
 }
 
-async fn show_trace(mut call: Call) -> Result<Response, ApiError> {
-    respond::json(StatusCode::OK, &fetch_trace(&mut call).await?)
+async fn show_trace(
+    mut call: Call,
+    query: UrlQuery<TraceQuery>,
+) -> Result<Reply<CallTrace>, ApiError> {
+    respond::json(StatusCode::OK, &fetch_trace(&mut call, query).await?)
 }
 
-async fn download_trace(mut call: Call) -> Result<Response, ApiError> {
-    let CallTrace { call, messages, .. } = fetch_trace(&mut call).await?;
+async fn download_trace(mut call: Call, query: UrlQuery<TraceQuery>) -> Result<Response, ApiError> {
+    let CallTrace { call, messages, .. } = fetch_trace(&mut call, query).await?;
     let name = call
         .map(|call| call.id)
         .or(messages.first().map(|first| first.account.clone()))
@@ -270,21 +224,15 @@ async fn download_trace(mut call: Call) -> Result<Response, ApiError> {
     ))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct QualityQuery {
-    #[serde(rename = "vps")]
-    server: Option<String>,
-    system: Option<String>,
-    step: Option<String>,
-}
-
-async fn show_quality(mut call: Call) -> Result<Response, ApiError> {
+async fn show_quality(
+    mut call: Call,
+    query: UrlQuery<QualityQuery>,
+) -> Result<Reply<CallQuality>, ApiError> {
     let QualityQuery {
         server,
         system,
         step,
-    } = call.query()?;
+    } = call.query(query)?;
     let (step, steps) = match step.as_deref() {
         None | Some("hour") => (HOUR_MICROS, 48),
         Some("day") => (24 * HOUR_MICROS, 30),

@@ -1,60 +1,46 @@
 //! Routes for certificates, their CA, and the names that customers may have.
 
+use api_types::List;
+use api_types::access::Written;
 use api_types::compute::{
     self as types, Acme, CertificateNames, CertificateState, PostCertificate, PutAcme,
     PutCertificateNames,
 };
+use api_types::routes::{self, CertificateListQuery, JsonBody, UrlQuery};
 use http::StatusCode;
-use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CredentialKind, Privilege};
+use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CredentialKind};
 use log_format::time::Timestamp;
 use projections::decide::{
     Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme,
     normalise_email, normalize_dns_name, short_name,
 };
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::{find_server, paginate, require_all_customers};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page;
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/acme", |call| Box::pin(show_acme(call))).may(Privilege::HostRead),
-    Route::put("/acme", |call| Box::pin(set_acme(call))).may(Privilege::SettingsEdit),
-    Route::get("/certificates", |call| Box::pin(list(call)))
-        .paged()
-        .may(Privilege::ServerRead),
-    Route::post("/certificates", |call| Box::pin(add(call))).may(Privilege::ServerEdit),
-    Route::get("/certificates/{name}", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::delete("/certificates/{name}", |call| {
-        Box::pin(submit_for_name(call, CertificateCommand::Remove))
-    })
-    .may(Privilege::ServerEdit),
-    Route::post("/certificates/{name}/renew", |call| {
-        Box::pin(submit_for_name(call, CertificateCommand::Renew))
-    })
-    .may(Privilege::ServerEdit),
-    Route::get("/partitions/{partition}/certificate-names", |call| {
-        Box::pin(show_names(call))
-    })
-    .may(Privilege::ServerRead),
-    Route::put("/partitions/{partition}/certificate-names", |call| {
-        Box::pin(set_names(call))
-    })
-    .may(Privilege::SettingsEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::GET_ACME, show_acme),
+    bind!(routes::SET_ACME, set_acme),
+    bind!(routes::LIST_CERTIFICATES, list),
+    bind!(routes::ADD_CERTIFICATE, add),
+    bind!(routes::GET_CERTIFICATE, show),
+    bind!(routes::REMOVE_CERTIFICATE, |call| submit_for_name(
+        call,
+        CertificateCommand::Remove
+    )),
+    bind!(routes::RENEW_CERTIFICATE, |call| submit_for_name(
+        call,
+        CertificateCommand::Renew
+    )),
+    bind!(routes::GET_CERTIFICATE_NAMES, show_names),
+    bind!(routes::SET_CERTIFICATE_NAMES, set_names),
 ];
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Search {
-    q: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
 
 fn certificate_state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
     match certificate.installed() {
@@ -136,9 +122,12 @@ fn visible_certificate(
     })
 }
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<CertificateListQuery>,
+) -> Result<Reply<List<api_types::compute::Certificate>>, ApiError> {
     let context = read_present(&mut call).await?;
-    let Search { q, page, per } = call.query()?;
+    let CertificateListQuery { q, page, per } = call.query(query)?;
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
@@ -171,7 +160,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<api_types::compute::Certificate>, ApiError> {
     let context = read_present(&mut call).await?;
     let name = normalize_dns_name(call.path_value("name"));
     let rights = call.rights()?;
@@ -181,13 +170,13 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.json(&found.ok_or(Refused::NotFound("certificate for", name))?)
 }
 
-async fn submit(call: Call, command: CertificateCommand) -> Result<Response, ApiError> {
+async fn submit(call: Call, command: CertificateCommand) -> Result<Reply<Written>, ApiError> {
     call.submit_compute(StatusCode::OK, ComputeCommand::Certificate(command))
         .await
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let PostCertificate { name, server } = call.json().await?;
+async fn add(mut call: Call, body: JsonBody<PostCertificate>) -> Result<Reply<Written>, ApiError> {
+    let PostCertificate { name, server } = call.json(body).await?;
     call.catch_up_with_log().await;
     let server = server
         .map(|typed| find_server(&call.app.ports.reads.views(), call.rights()?, &typed))
@@ -198,12 +187,12 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 async fn submit_for_name(
     call: Call,
     command: fn(String) -> CertificateCommand,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<Written>, ApiError> {
     let name = call.path_value("name").to_owned();
     submit(call, command(name)).await
 }
 
-async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
+async fn show_acme(mut call: Call) -> Result<Reply<Acme>, ApiError> {
     let context = read_present(&mut call).await?;
     let settings = context.view(|views| views.compute.networks().acme().map(|acme| acme.settings.clone()));
     context.json(&settings.map_or_else(
@@ -223,7 +212,7 @@ async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
     ))
 }
 
-async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
+async fn set_acme(mut call: Call, body: JsonBody<PutAcme>) -> Result<Reply<Written>, ApiError> {
     require_all_customers(call.rights()?)?;
     let PutAcme {
         directory,
@@ -232,7 +221,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
         dns_hook,
         eab_key_id,
         eab_hmac_key,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let binding = match [eab_key_id, eab_hmac_key]
         .map(|value| value.filter(|text| !text.trim().is_empty()))
     {
@@ -290,7 +279,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn show_names(mut call: Call) -> Result<Response, ApiError> {
+async fn show_names(mut call: Call) -> Result<Reply<CertificateNames>, ApiError> {
     let context = read_present(&mut call).await?;
     let customer = short_name(call.path_value("partition"));
     let rights = call.rights()?;
@@ -303,8 +292,11 @@ async fn show_names(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-async fn set_names(mut call: Call) -> Result<Response, ApiError> {
-    let PutCertificateNames { names } = call.json().await?;
+async fn set_names(
+    mut call: Call,
+    body: JsonBody<PutCertificateNames>,
+) -> Result<Reply<Written>, ApiError> {
+    let PutCertificateNames { names } = call.json(body).await?;
     let customer = short_name(call.path_value("partition"));
     submit(call, CertificateCommand::GiveNames { customer, names }).await
 }

@@ -1,14 +1,16 @@
 //! Routes for the protection of one customer's systems: its blocks, unblocks, lists and countries.
 
+use api_types::List;
+use api_types::access::Written;
 use api_types::compute::{
+    CustomerAddress, CustomerBlock, CustomerCountries, CustomerListEntry, ForgottenLine,
     PostCustomerEntries, PostCustomerRemoval, PostCustomerUnblock, PutCustomerCountries,
 };
+use api_types::routes::{self, CustomerBlockQuery, JsonBody, PageQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::{AddressList, GeoPolicy, GeoProtection, Privilege, Text};
+use log_format::event::{AddressList, GeoPolicy, GeoProtection, Text};
 use projections::decide::{ComputeCommand, CustomerCommand, Refused, SYSTEM, quoted, short_name};
 use projections::read::CustomerView;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::{paginate, parse_choice, parse_field, requested_page};
 use crate::dto::compute::{
@@ -21,49 +23,19 @@ use crate::routes::call::Call;
 use crate::routes::explain::local_facts;
 use crate::routes::harm;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/partitions/{partition}/blocks", |call| {
-        Box::pin(list_blocks(call))
-    })
-    .paged()
-    .may_in_own(Privilege::SipRead),
-    Route::post("/partitions/{partition}/blocks/remove", |call| {
-        Box::pin(unblock(call))
-    })
-    .may_in_own(Privilege::SipBlock),
-    Route::get("/partitions/{partition}/forgotten-lines", |call| {
-        Box::pin(list_forgotten_lines(call))
-    })
-    .paged()
-    .may_in_own(Privilege::SipRead),
-    Route::get("/partitions/{partition}/ip/{address}", |call| {
-        Box::pin(explain(call))
-    })
-    .may_in_own(Privilege::SipRead),
-    Route::get("/partitions/{partition}/lists/{list}", |call| {
-        Box::pin(show_list(call))
-    })
-    .paged()
-    .may_in_own(Privilege::SipRead),
-    Route::post("/partitions/{partition}/lists/{list}", |call| {
-        Box::pin(add_entries(call))
-    })
-    .may_in_own(Privilege::SipLists)
-    .names_harm(),
-    Route::post("/partitions/{partition}/lists/{list}/remove", |call| {
-        Box::pin(remove_entries(call))
-    })
-    .may_in_own(Privilege::SipLists),
-    Route::get("/partitions/{partition}/countries", |call| {
-        Box::pin(show_countries(call))
-    })
-    .may_in_own(Privilege::SipRead),
-    Route::put("/partitions/{partition}/countries", |call| {
-        Box::pin(set_countries(call))
-    })
-    .may_in_own(Privilege::SipLists),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_CUSTOMER_BLOCKS, list_blocks),
+    bind!(routes::UNBLOCK_FOR_CUSTOMER, unblock),
+    bind!(routes::LIST_FORGOTTEN_LINES, list_forgotten_lines),
+    bind!(routes::EXPLAIN_ADDRESS_FOR_CUSTOMER, explain),
+    bind!(routes::SHOW_CUSTOMER_LIST, show_list),
+    bind!(routes::ADD_TO_CUSTOMER_LIST, add_entries),
+    bind!(routes::REMOVE_FROM_CUSTOMER_LIST, remove_entries),
+    bind!(routes::SHOW_CUSTOMER_COUNTRIES, show_countries),
+    bind!(routes::SET_CUSTOMER_COUNTRIES, set_countries),
 ];
 
 const AN_ADDRESS: &str = "an address such as 203.0.113.7";
@@ -106,17 +78,12 @@ fn list_from_path(call: &Call) -> Result<AddressList, ApiError> {
     found.ok_or_else(|| ApiError::new(Code::NotFound, "the lists are allow and deny"))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct BlockQuery {
-    offices: Option<bool>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
+async fn list_blocks(
+    mut call: Call,
+    query: UrlQuery<CustomerBlockQuery>,
+) -> Result<Reply<List<CustomerBlock>>, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
-    let BlockQuery { offices, page, per } = call.query()?;
+    let CustomerBlockQuery { offices, page, per } = call.query(query)?;
     let page = page::parse(page, per)?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -136,9 +103,12 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
+async fn list_forgotten_lines(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<ForgottenLine>>, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let now = context.now();
     context.json(&context.view(|views| {
         paginate(
@@ -153,7 +123,7 @@ async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// The address `me` is the one from which the request comes.
-async fn explain(mut call: Call) -> Result<Response, ApiError> {
+async fn explain(mut call: Call) -> Result<Reply<CustomerAddress>, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
     let address = match call.path_value("address") {
         "me" => call.request.address(),
@@ -173,9 +143,12 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn unblock(mut call: Call) -> Result<Response, ApiError> {
+async fn unblock(
+    mut call: Call,
+    body: JsonBody<PostCustomerUnblock>,
+) -> Result<Reply<Written>, ApiError> {
     let customer = begin_write(&mut call).await?;
-    let PostCustomerUnblock { addresses } = call.json().await?;
+    let PostCustomerUnblock { addresses } = call.json(body).await?;
     let sources = addresses
         .iter()
         .map(|typed| parse_field("addresses", typed, AN_ADDRESS))
@@ -190,10 +163,13 @@ async fn unblock(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn show_list(mut call: Call) -> Result<Response, ApiError> {
+async fn show_list(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<CustomerListEntry>>, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
     let list = list_from_path(&call)?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let now = context.now();
     context.json(&context.view(|views| {
         let entries = views
@@ -224,14 +200,17 @@ fn parse_networks(input: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
     input.iter().map(parse).collect()
 }
 
-async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
+async fn add_entries(
+    mut call: Call,
+    body: JsonBody<PostCustomerEntries>,
+) -> Result<Reply<Written>, ApiError> {
     let customer = begin_write(&mut call).await?;
     let list = list_from_path(&call)?;
     let PostCustomerEntries {
         networks,
         seconds,
         note,
-    } = call.json().await?;
+    } = call.json(body).await?;
     if note.len() > Text::MAX_LENGTH {
         return Err(ApiError::invalid_field(
             "note",
@@ -264,10 +243,13 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
+async fn remove_entries(
+    mut call: Call,
+    body: JsonBody<PostCustomerRemoval>,
+) -> Result<Reply<Written>, ApiError> {
     let customer = begin_write(&mut call).await?;
     let list = list_from_path(&call)?;
-    let PostCustomerRemoval { networks } = call.json().await?;
+    let PostCustomerRemoval { networks } = call.json(body).await?;
     let command = CustomerCommand::Delist {
         list,
         networks: parse_networks(&networks)?,
@@ -282,7 +264,7 @@ async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
+async fn show_countries(mut call: Call) -> Result<Reply<CustomerCountries>, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
     context.json(&context.view(|views| {
         customer_countries(
@@ -292,9 +274,12 @@ async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
+async fn set_countries(
+    mut call: Call,
+    body: JsonBody<PutCustomerCountries>,
+) -> Result<Reply<Written>, ApiError> {
     let customer = begin_write(&mut call).await?;
-    let PutCustomerCountries { policy, countries } = call.json().await?;
+    let PutCustomerCountries { policy, countries } = call.json(body).await?;
     let policies = [None, Some(GeoPolicy::Allow), Some(GeoPolicy::Deny)];
     let policy = parse_choice("policy", policy.as_str(), &policies, |policy| {
         policy.map_or("off", GeoPolicy::name)

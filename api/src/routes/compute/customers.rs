@@ -1,43 +1,38 @@
 //! Routes that suspend, resume and remove a customer.
 
+use api_types::access::Written;
 use api_types::compute::{CustomerChanged, PostSuspension};
+use api_types::routes::{self, JsonBody, RemoveCustomerQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::{CustomerRemoved, Privilege};
+use log_format::event::CustomerRemoved;
 use projections::decide::{
     CommandBody, ComputeCommand, CustomerCommand, SYSTEM, Server, ServerPhase, short_name,
 };
 use projections::read::ReadModels;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::has_settled_power_state;
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::harm;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::waiting;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/partitions/{partition}/suspend", |call| {
-        Box::pin(suspend(call))
-    })
-    .may(Privilege::CustomerEdit)
-    .names_harm()
-    .waits(),
-    Route::post("/partitions/{partition}/resume", |call| {
-        Box::pin(submit_and_wait(call, CustomerCommand::Resume))
-    })
-    .may(Privilege::CustomerEdit)
-    .waits(),
-    Route::delete("/partitions/{partition}", |call| Box::pin(remove(call)))
-        .may(Privilege::CustomerEdit)
-        .waits(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::SUSPEND_CUSTOMER, suspend),
+    bind!(routes::RESUME_CUSTOMER, |call| submit_and_wait(
+        call,
+        CustomerCommand::Resume
+    )),
+    bind!(routes::REMOVE_CUSTOMER, remove),
 ];
 
-async fn suspend(mut call: Call) -> Result<Response, ApiError> {
-    let PostSuspension { reason } = call.optional_json().await?;
+async fn suspend(
+    mut call: Call,
+    body: JsonBody<PostSuspension>,
+) -> Result<Reply<CustomerChanged>, ApiError> {
+    let PostSuspension { reason } = call.optional_json(body).await?;
     let name = short_name(call.path_value("partition"));
     // The rules refuse any other customer, and the caller must learn nothing of its phones.
     if name != SYSTEM && call.rights()?.has_access_to(&name) {
@@ -48,39 +43,27 @@ async fn suspend(mut call: Call) -> Result<Response, ApiError> {
     submit_and_wait(call, CustomerCommand::Suspend(reason.trim().to_owned())).await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RemovalQuery {
-    #[serde(default)]
-    contents: bool,
-    #[serde(default)]
-    purge: bool,
-}
-
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove(
+    call: Call,
+    query: UrlQuery<RemoveCustomerQuery>,
+) -> Result<Reply<Written>, ApiError> {
     // For compatibility, this route ignores unknown parameters.
     let has_options = ["contents", "purge"]
         .iter()
         .any(|name| call.request.query.contains(name));
-    match has_options
-        .then(|| call.query::<RemovalQuery>())
-        .transpose()?
-    {
-        Some(RemovalQuery {
+    match has_options.then(|| call.query(query)).transpose()? {
+        Some(RemoveCustomerQuery {
             contents: true,
             purge,
         }) => {
-            return submit_and_wait(
-                call,
-                if purge {
-                    CustomerCommand::Purge(None)
-                } else {
-                    CustomerCommand::Remove
-                },
-            )
-            .await;
+            let command = if purge {
+                CustomerCommand::Purge(None)
+            } else {
+                CustomerCommand::Remove
+            };
+            return Ok(submit_and_wait(call, command).await?.into_other_answer());
         }
-        Some(RemovalQuery { purge: true, .. }) => {
+        Some(RemoveCustomerQuery { purge: true, .. }) => {
             return Err(ApiError::invalid_field(
                 "purge",
                 "it erases all that a partition has; add contents=true",
@@ -97,7 +80,10 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn submit_and_wait(call: Call, command: CustomerCommand) -> Result<Response, ApiError> {
+async fn submit_and_wait(
+    call: Call,
+    command: CustomerCommand,
+) -> Result<Reply<CustomerChanged>, ApiError> {
     let name = short_name(call.path_value("partition"));
     let app = call.app.clone();
     let max_wait = call.wait();

@@ -2,17 +2,19 @@
 
 use std::cmp::Reverse;
 
-use api_types::compute::{CustomerUndeleted, PostUndelete};
+use api_types::List;
+use api_types::access::Written;
+use api_types::compute::{
+    CustomerUndeleted, DeletedServer, PostUndelete, RemovedCustomer, StartedTask,
+};
+use api_types::routes::{self, JsonBody, PageQuery, PurgeQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::Privilege;
 use log_format::ids::ServerId;
 use projections::decide::{
     CommandBody, ComputeCommand, CustomerCommand, CustomerStage, KeptCustomer, Refused, Rights,
     short_name,
 };
 use projections::read::ReadModels;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::{
     find_by_prefix, has_settled_power_state, paginate, requested_page, require_all_customers,
@@ -21,43 +23,23 @@ use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::routes::{respond, waiting};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/deleted-vps", |call| Box::pin(list_servers(call)))
-        .paged()
-        .may(Privilege::ServerRead),
-    Route::post("/deleted-vps/{vps}/undelete", |call| {
-        Box::pin(undelete_server(call))
-    })
-    .may(Privilege::ServerEdit)
-    .waits(),
-    Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call)))
-        .may(Privilege::ServerEdit),
-    Route::get("/removed-partitions", |call| Box::pin(list_customers(call)))
-        .paged()
-        .may(Privilege::CustomerEdit),
-    Route::post("/removed-partitions/{partition}/undelete", |call| {
-        Box::pin(undelete_customer(call))
-    })
-    .may(Privilege::CustomerEdit)
-    .waits(),
-    Route::delete("/removed-partitions/{partition}", |call| {
-        Box::pin(purge_customer(call))
-    })
-    .may(Privilege::CustomerEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_DELETED_SERVERS, list_servers),
+    bind!(routes::UNDELETE_SERVER, undelete_server),
+    bind!(routes::PURGE_DELETED_SERVER, purge_server),
+    bind!(routes::LIST_REMOVED_CUSTOMERS, list_customers),
+    bind!(routes::UNDELETE_CUSTOMER, undelete_customer),
+    bind!(routes::PURGE_REMOVED_CUSTOMER, purge_customer),
 ];
 
 /// Whether the request asks to erase the data too. For compatibility, these routes ignore unknown
 /// parameters.
-pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
-    #[derive(Deserialize)]
-    struct PurgeQuery {
-        #[serde(default)]
-        purge: bool,
-    }
-    Ok(call.request.query.contains("purge") && call.query::<PurgeQuery>()?.purge)
+pub(super) fn is_purge(call: &Call, query: UrlQuery<PurgeQuery>) -> Result<bool, ApiError> {
+    Ok(call.request.query.contains("purge") && call.query(query)?.purge)
 }
 
 /// Finds the last deleted server of a name, or else one by the first digits of its id.
@@ -94,9 +76,12 @@ async fn server_in_path(call: &mut Call) -> Result<ServerId, ApiError> {
     )
 }
 
-async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
+async fn list_servers(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<DeletedServer>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -116,9 +101,12 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
     })?)
 }
 
-async fn undelete_server(mut call: Call) -> Result<Response, ApiError> {
+async fn undelete_server(
+    mut call: Call,
+    body: JsonBody<PostUndelete>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let server = server_in_path(&mut call).await?;
-    let PostUndelete { name } = call.optional_json().await?;
+    let PostUndelete { name } = call.optional_json(body).await?;
     call.submit_task(ComputeCommand::Undelete {
         server,
         new_name: name,
@@ -126,7 +114,7 @@ async fn undelete_server(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
+async fn purge_server(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let server = server_in_path(&mut call).await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::Purge(server))
         .await
@@ -162,9 +150,12 @@ async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
     Ok(found.ok_or_else(|| Refused::NotFound("removed customer", typed.to_owned()))?)
 }
 
-async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
+async fn list_customers(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<RemovedCustomer>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -187,9 +178,12 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
     })?)
 }
 
-async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
+async fn undelete_customer(
+    mut call: Call,
+    body: JsonBody<PostUndelete>,
+) -> Result<Reply<CustomerUndeleted>, ApiError> {
     let kept_customer = customer_in_path(&mut call).await?;
-    let PostUndelete { name } = call.optional_json().await?;
+    let PostUndelete { name } = call.optional_json(body).await?;
     let name = name.map_or_else(|| kept_customer.name.clone(), |typed| short_name(&typed));
     let app = call.app.clone();
     let max_wait = call.wait();
@@ -246,7 +240,7 @@ fn purge_command(kept: KeptCustomer) -> CommandBody {
     })
 }
 
-async fn purge_customer(mut call: Call) -> Result<Response, ApiError> {
+async fn purge_customer(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let kept = customer_in_path(&mut call).await?;
     respond::written(StatusCode::OK, call.submit(purge_command(kept)).await?)
 }

@@ -6,10 +6,11 @@
 use std::future::pending;
 use std::time::Duration;
 
+use api_types::routes;
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
-use log_format::event::{GuestAccess, Privilege};
+use log_format::event::GuestAccess;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::Message;
@@ -21,13 +22,9 @@ use super::websocket::{self, Socket};
 use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] =
-    &[
-        Route::get("/vps/{vps}/exec", |call| Box::pin(open_websocket(call)))
-            .may(Privilege::ServerEnter),
-    ];
+pub(in crate::routes) const ROUTES: &[Binding] = &[bind!(routes::EXEC_IN_SERVER, open_websocket)];
 
 /// The most bytes of the client's first message, which holds the command.
 const MAX_COMMAND_BYTES: usize = 128 << 10;

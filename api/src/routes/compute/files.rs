@@ -12,21 +12,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_types::compute::Uploaded;
+use api_types::routes::{self, FileQuery, OutputQuery, UploadQuery, UrlQuery};
 use bytes::Bytes;
 use engine_protocol::RepositorySession;
 use engine_protocol::session::{Frame, GuestPath, MAX_BODY, Replaced, SessionRequest};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
-use log_format::event::{GuestAccess, Privilege, Problem, RecoveryPoint, SnapshotPurpose};
+use log_format::event::{GuestAccess, Problem, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::ServerId;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use projections::decide::{Refused, Rights};
 use projections::read::ReadModels;
-use serde::Deserialize;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
-use warp::reply::{Reply, Response};
+use warp::reply::{Reply as _, Response};
 
 use super::server_access::{ServerAccess, api_error};
 use super::{find_point, find_point_of, find_server};
@@ -34,12 +34,13 @@ use crate::dto::compute::ComputeView;
 use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/logs", |call| Box::pin(read_output(call))).may(Privilege::ServerEnter),
-    Route::get("/vps/{vps}/files", |call| Box::pin(download(call))).may(Privilege::ServerEnter),
-    Route::put("/vps/{vps}/files", |call| Box::pin(upload(call))).may(Privilege::ServerEnter),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::READ_SERVER_OUTPUT, read_output),
+    bind!(routes::DOWNLOAD_FROM_SERVER, download),
+    bind!(routes::UPLOAD_TO_SERVER, upload),
 ];
 
 /// How long the client of an upload may send nothing.
@@ -50,15 +51,8 @@ const FAILED_UPLOAD_DRAIN_TIME: Duration = Duration::from_secs(5);
 
 pub(super) type BodyParts = BoxStream<'static, Result<Bytes, warp::Error>>;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct OutputQuery {
-    #[serde(default)]
-    follow: bool,
-}
-
-async fn read_output(mut call: Call) -> Result<Response, ApiError> {
-    let OutputQuery { follow } = call.query()?;
+async fn read_output(mut call: Call, query: UrlQuery<OutputQuery>) -> Result<Response, ApiError> {
+    let OutputQuery { follow } = call.query(query)?;
     let server_access = ServerAccess::of_server(&mut call).await?;
     let request = SessionRequest::Output {
         server: server_access.server(),
@@ -75,36 +69,18 @@ async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     ))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct FileQuery {
-    path: Option<String>,
-    from: Option<String>,
-    #[serde(default)]
-    archive: bool,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct UploadQuery {
-    path: Option<String>,
-    from: Option<String>,
-    archive: bool,
-    list_replaced: bool,
-}
-
 fn required_path(path: Option<String>) -> Result<String, ApiError> {
     path.ok_or_else(|| {
         ApiError::invalid_parameter("path", "name a file of the guest, such as /etc/hosts")
     })
 }
 
-async fn download(mut call: Call) -> Result<Response, ApiError> {
+async fn download(mut call: Call, query: UrlQuery<FileQuery>) -> Result<Response, ApiError> {
     let FileQuery {
         path,
         from,
         archive,
-    } = call.query()?;
+    } = call.query(query)?;
     let (server_access, point) = match from {
         None => (ServerAccess::of_server(&mut call).await?, None),
         Some(point_name) => {
@@ -312,13 +288,13 @@ fn stream_output(
     response
 }
 
-async fn upload(mut call: Call) -> Result<Response, ApiError> {
+async fn upload(mut call: Call, query: UrlQuery<UploadQuery>) -> Result<Reply<Uploaded>, ApiError> {
     let UploadQuery {
         path,
         from,
         archive,
         list_replaced,
-    } = call.query()?;
+    } = call.query(query)?;
     if from.is_some() {
         return Err(ApiError::invalid_parameter(
             "from",
@@ -361,7 +337,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
                 },
             )
         }
-        Err(_) => Ok(StatusCode::NO_CONTENT.into_response()),
+        Err(_) => Ok(Reply::in_other_form(StatusCode::NO_CONTENT.into_response())),
     }
 }
 

@@ -1,37 +1,35 @@
 //! Routes that add, move and remove the forwards of a server.
 
+use api_types::access::Written;
 use api_types::compute::{PostForwardsMove, PostServerForward};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use log_format::event::{Forward, PortRange, Privilege, Protocol};
+use log_format::event::{Forward, PortRange, Protocol};
 use projections::decide::{ComputeCommand, RefusalText, RoutingCommand, SYSTEM, quoted};
-use warp::reply::Response;
 
 use super::parse_field;
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/forwards", |call| Box::pin(add_forward(call)))
-        .may(Privilege::StorageEdit),
-    Route::post("/vps/{vps}/move-forwards", |call| {
-        Box::pin(move_forwards(call))
-    })
-    .may(Privilege::StorageEdit),
-    Route::delete("/vps/{vps}/forwards/{name}", |call| {
-        Box::pin(remove_forward(call))
-    })
-    .may(Privilege::StorageEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::ADD_SERVER_FORWARD, add_forward),
+    bind!(routes::MOVE_SERVER_FORWARDS, move_forwards),
+    bind!(routes::REMOVE_SERVER_FORWARD, remove_forward),
 ];
 
-async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
+async fn add_forward(
+    mut call: Call,
+    body: JsonBody<PostServerForward>,
+) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let PostServerForward {
         protocol,
         ports,
         to_port,
         at,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let protocol = parse_protocol(protocol.as_str())?;
     let ports = parse_ports(&ports)?;
     let at = at
@@ -64,9 +62,12 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn move_forwards(mut call: Call) -> Result<Response, ApiError> {
+async fn move_forwards(
+    mut call: Call,
+    body: JsonBody<PostForwardsMove>,
+) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
-    let PostForwardsMove { at } = call.json().await?;
+    let PostForwardsMove { at } = call.json(body).await?;
     let at = at
         .map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7"))
         .transpose()?;
@@ -80,7 +81,7 @@ async fn move_forwards(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
+async fn remove_forward(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let name = call.path_value("name");
     let (protocol, ports) = name.split_once(':').ok_or_else(|| {

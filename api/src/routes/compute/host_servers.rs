@@ -2,14 +2,16 @@
 
 use std::cmp::Reverse;
 
-use api_types::compute::{PostHostDrain, PostHostTakeover};
+use api_types::compute::{
+    HostServers, HostTasksStarted, PostHostDrain, PostHostTakeover, PostWhenIdle,
+};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{Privilege, Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{
     CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Server, Task,
 };
-use warp::reply::Response;
 
 use super::each_server::{ServerAction, TaskPerServer};
 use super::idle::{command_for, fetch_health_for_waiting_tasks, idle_deadline};
@@ -19,32 +21,31 @@ use crate::dto::compute::{ComputeView, is_former_host};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::harm;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/hosts/{host}/servers", |call| Box::pin(show(call))).may(Privilege::HostRead),
-    Route::post("/hosts/{host}/drain", |call| Box::pin(drain(call))).may(Privilege::ServerTakeover),
-    Route::post("/hosts/{host}/undrain", |call| Box::pin(undrain(call)))
-        .may(Privilege::ServerTakeover),
-    Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call)))
-        .may(Privilege::ServerTakeover),
-    Route::post("/hosts/{host}/failback", |call| Box::pin(fail_back(call)))
-        .may(Privilege::ServerTakeover)
-        .names_harm(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::GET_HOST_SERVERS, show),
+    bind!(routes::DRAIN_HOST, drain),
+    bind!(routes::UNDRAIN_HOST, undrain),
+    bind!(routes::TAKE_OVER_HOST, take_over),
+    bind!(routes::FAIL_BACK_HOST, fail_back),
 ];
 
-async fn drain(call: Call) -> Result<Response, ApiError> {
-    set_drain(call, |host, idle_seconds| ComputeCommand::Drain {
+async fn drain(call: Call, body: JsonBody<PostHostDrain>) -> Result<Reply<HostServers>, ApiError> {
+    set_drain(call, body, |host, idle_seconds| ComputeCommand::Drain {
         host,
         idle_seconds,
     })
     .await
 }
 
-async fn undrain(call: Call) -> Result<Response, ApiError> {
-    set_drain(call, |host, idle_seconds| ComputeCommand::Undrain {
+async fn undrain(
+    call: Call,
+    body: JsonBody<PostHostDrain>,
+) -> Result<Reply<HostServers>, ApiError> {
+    set_drain(call, body, |host, idle_seconds| ComputeCommand::Undrain {
         host,
         idle_seconds,
     })
@@ -72,7 +73,7 @@ fn removed_host_with_servers(call: &Call) -> Option<HostId> {
     })
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<HostServers>, ApiError> {
     let context = read_present(&mut call).await?;
     let host = host_from_path(&call)?;
     let rights = call.rights()?;
@@ -91,11 +92,12 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 
 async fn set_drain(
     mut call: Call,
+    body: JsonBody<PostHostDrain>,
     command: fn(HostId, u32) -> ComputeCommand,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<HostServers>, ApiError> {
     call.catch_up_with_log().await;
     let host = host_from_path(&call)?;
-    let PostHostDrain { deadline_seconds } = call.optional_json().await?;
+    let PostHostDrain { deadline_seconds } = call.optional_json(body).await?;
     request_missing_bridge_reports(&call.app).await;
     let command = command(host, deadline_seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS));
     call.submit(CommandBody::compute(command)).await?;
@@ -105,7 +107,10 @@ async fn set_drain(
     respond::json(StatusCode::ACCEPTED, &response)
 }
 
-async fn take_over(mut call: Call) -> Result<Response, ApiError> {
+async fn take_over(
+    mut call: Call,
+    body: JsonBody<PostHostTakeover>,
+) -> Result<Reply<HostTasksStarted>, ApiError> {
     call.catch_up_with_log().await;
     let host =
         host_from_path(&call).or_else(|error| removed_host_with_servers(&call).ok_or(error))?;
@@ -113,7 +118,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         to: target_name,
         force,
         reason,
-    } = call.optional_json().await?;
+    } = call.optional_json(body).await?;
     let to = target_name
         .as_deref()
         .map(|target_name| find_host(&call.app, "to", target_name))
@@ -170,10 +175,13 @@ const fn is_forced(task: &Task) -> bool {
     )
 }
 
-async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
+async fn fail_back(
+    mut call: Call,
+    body: JsonBody<PostWhenIdle>,
+) -> Result<Reply<HostTasksStarted>, ApiError> {
     call.catch_up_with_log().await;
     let host = host_from_path(&call)?;
-    let deadline = idle_deadline(call.optional_json().await?)?;
+    let deadline = idle_deadline(call.optional_json(body).await?)?;
     check_failback(&call, host)?;
     let is_chosen = |server: &Server| is_former_host(server, host);
     start_for_each(call, is_chosen, |compute_view, server| {
@@ -223,7 +231,7 @@ async fn start_for_each(
     call: Call,
     is_chosen: impl Fn(&Server) -> bool,
     action_for: impl Fn(ComputeView<'_>, &Server) -> Result<ServerAction, ApiError>,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<HostTasksStarted>, ApiError> {
     let write = call.idempotent_write()?;
     let app = call.app.clone();
     let rights = call.rights()?.clone();

@@ -1,32 +1,30 @@
 //! Routes that list, add, offer and remove the images from which servers are made.
 
-use api_types::compute::{PatchImage, PostImage};
+use api_types::List;
+use api_types::access::Written;
+use api_types::compute::{Image, PatchImage, PostImage, StartedTask};
+use api_types::routes::{self, JsonBody, PageQuery, UrlQuery};
 use engine_protocol::ServerSource;
 use http::StatusCode;
-use log_format::event::{ImageOffer, Privilege, Source};
+use log_format::event::{ImageOffer, Source};
 use projections::decide::{
     AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, short_name,
 };
 use projections::read::ReadModels;
-use warp::reply::Response;
 
 use super::{find_server, named_or_local_host, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/images", |call| Box::pin(list_images(call)))
-        .paged()
-        .may(Privilege::ServerRead),
-    Route::post("/images", |call| Box::pin(add_image(call)))
-        .may(Privilege::StorageEdit)
-        .waits(),
-    Route::patch("/images/{image}", |call| Box::pin(offer_image(call))).may(Privilege::StorageEdit),
-    Route::delete("/images/{image}", |call| Box::pin(remove_image(call)))
-        .may(Privilege::StorageEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_IMAGES, list_images),
+    bind!(routes::ADD_IMAGE, add_image),
+    bind!(routes::OFFER_IMAGE, offer_image),
+    bind!(routes::REMOVE_IMAGE, remove_image),
 ];
 
 fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
@@ -60,10 +58,13 @@ pub(super) fn find_source(
     ))
 }
 
-async fn list_images(mut call: Call) -> Result<Response, ApiError> {
+async fn list_images(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<Image>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let now = context.now();
     context.json(&context.view(|views| {
         let visible = views
@@ -95,7 +96,10 @@ fn parse_offer(is_for_all: bool, customers: Vec<String>) -> Result<ImageOffer, A
     }
 }
 
-async fn add_image(mut call: Call) -> Result<Response, ApiError> {
+async fn add_image(
+    mut call: Call,
+    body: JsonBody<PostImage>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let PostImage {
         name,
         source,
@@ -104,7 +108,7 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
         pool,
         offered_to_all,
         offered_to,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let source = match from_server {
         None if source.is_empty() => {
             return Err(ApiError::invalid_field(
@@ -139,11 +143,14 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn offer_image(mut call: Call) -> Result<Response, ApiError> {
+async fn offer_image(
+    mut call: Call,
+    body: JsonBody<PatchImage>,
+) -> Result<Reply<Written>, ApiError> {
     let PatchImage {
         offered_to_all,
         offered_to,
-    } = call.json().await?;
+    } = call.json(body).await?;
     if offered_to_all.is_none() && offered_to.is_none() {
         return Err(ApiError::invalid_field(
             "offered_to",
@@ -159,7 +166,7 @@ async fn offer_image(mut call: Call) -> Result<Response, ApiError> {
         .await
 }
 
-async fn remove_image(call: Call) -> Result<Response, ApiError> {
+async fn remove_image(call: Call) -> Result<Reply<Written>, ApiError> {
     let name = call.path_value("image").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveImage(name))
         .await

@@ -2,46 +2,46 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{Fence, PatchServerNetwork, PatchTunnels, PostServerNetwork};
+use api_types::List;
+use api_types::access::Written;
+use api_types::compute::{Fence, PatchServerNetwork, PatchTunnels, PostServerNetwork, Tunnels};
+use api_types::routes::{self, JsonBody, PageQuery, UrlQuery};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{
-    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, Privilege, ReachRule,
-    ServerNetwork,
+    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, ServerNetwork,
 };
 use projections::decide::RefusalText;
 use projections::decide::{
     ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM,
     quoted, short_name,
 };
-use warp::reply::Response;
 
 use super::{paginate, parse_field, request_bridge_reports, requested_page};
 use crate::dto::compute::{ComputeView, hosts_for_servers};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/networks", |call| Box::pin(list_networks(call)))
-        .paged()
-        .may(Privilege::ServerRead)
-        .by_customer(),
-    Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
-    Route::patch("/networks/{name}", |call| Box::pin(change_network(call)))
-        .may(Privilege::StorageEdit),
-    Route::delete("/networks/{name}", |call| Box::pin(remove_network(call)))
-        .may(Privilege::StorageEdit),
-    Route::get("/tunnels", |call| Box::pin(show_tunnels(call))).may(Privilege::HostRead),
-    Route::patch("/tunnels", |call| Box::pin(change_tunnels(call))).may(Privilege::StorageEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_NETWORKS, list_networks),
+    bind!(routes::ADD_NETWORK, add_network),
+    bind!(routes::CHANGE_NETWORK, change_network),
+    bind!(routes::REMOVE_NETWORK, remove_network),
+    bind!(routes::SHOW_TUNNELS, show_tunnels),
+    bind!(routes::CHANGE_TUNNELS, change_tunnels),
 ];
 
-async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
+async fn list_networks(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<api_types::compute::ServerNetwork>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let now = context.now();
     context.json(&context.view(|views| {
         let is_offered = |network: &ServerNetwork| {
@@ -174,7 +174,10 @@ fn default_gateway(range: IpNet, is_routed: bool) -> IpAddr {
     }
 }
 
-async fn add_network(mut call: Call) -> Result<Response, ApiError> {
+async fn add_network(
+    mut call: Call,
+    body: JsonBody<PostServerNetwork>,
+) -> Result<Reply<Written>, ApiError> {
     let PostServerNetwork {
         name,
         range,
@@ -192,7 +195,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         offered_to,
         routed,
         on_move,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let give = parse_assignable_range(give.as_deref().unwrap_or_default())?;
     let policy = NetworkPolicy {
         vlan,
@@ -256,7 +259,10 @@ fn parse_fence(typed: &Fence) -> Result<NetworkFence, ApiError> {
         .ok_or_else(|| ApiError::invalid_field("fence", advice()))
 }
 
-async fn change_network(mut call: Call) -> Result<Response, ApiError> {
+async fn change_network(
+    mut call: Call,
+    body: JsonBody<PatchServerNetwork>,
+) -> Result<Reply<Written>, ApiError> {
     let PatchServerNetwork {
         decoys,
         dns,
@@ -269,7 +275,7 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         span,
         on_move,
         fence,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let give = give.as_deref().map(parse_assignable_range).transpose()?;
     let policy = PolicyChange {
         give,
@@ -314,13 +320,13 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
     call.submit_together(StatusCode::OK, changes).await
 }
 
-async fn remove_network(call: Call) -> Result<Response, ApiError> {
+async fn remove_network(call: Call) -> Result<Reply<Written>, ApiError> {
     let name = call.path_value("name").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveNetwork(name))
         .await
 }
 
-async fn show_tunnels(mut call: Call) -> Result<Response, ApiError> {
+async fn show_tunnels(mut call: Call) -> Result<Reply<Tunnels>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| ComputeView::new(views, now).tunnels()))
@@ -331,8 +337,11 @@ fn parse_encrypt(typed: &str) -> Result<Encrypt, ApiError> {
     Encrypt::from_name(typed).ok_or_else(|| ApiError::invalid_field("encrypt", advice()))
 }
 
-async fn change_tunnels(mut call: Call) -> Result<Response, ApiError> {
-    let PatchTunnels { encrypt, rotate } = call.json().await?;
+async fn change_tunnels(
+    mut call: Call,
+    body: JsonBody<PatchTunnels>,
+) -> Result<Reply<Written>, ApiError> {
+    let PatchTunnels { encrypt, rotate } = call.json(body).await?;
     let encrypt = encrypt
         .map(|typed| parse_encrypt(typed.as_str()))
         .transpose()?;

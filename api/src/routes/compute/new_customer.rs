@@ -10,6 +10,7 @@ use api_types::compute::{
     Cause, CustomerAdded, FirstUser, NoteCode, PatchCustomer, PostCustomer, PostFirstServer,
     PostFirstUser,
 };
+use api_types::routes::{self, JsonBody};
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
@@ -23,7 +24,6 @@ use projections::decide::{
     Rights, SYSTEM, normalise_email, normalise_name, short_name,
 };
 use projections::read::ReadModels;
-use warp::reply::Response;
 
 use super::quotas::{description_command, limits_command, parse_quotas};
 
@@ -40,15 +40,12 @@ use crate::dto::compute::server_created;
 use crate::error::ApiError;
 use crate::ports::MAILED_LINK;
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::INVITATION_LIFETIME;
 use crate::write::IdempotentWrite;
 
-pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::post("/partitions", |call| Box::pin(add(call)))
-        .may(Privilege::CustomerEdit)
-        .waits()];
+pub(in crate::routes) const ROUTES: &[Binding] = &[bind!(routes::ADD_CUSTOMER, add)];
 
 /// The commands of one request.
 struct CommandSequence {
@@ -72,7 +69,10 @@ impl CommandSequence {
     }
 }
 
-async fn add(mut call: Call) -> Result<Response, ApiError> {
+async fn add(
+    mut call: Call,
+    body: JsonBody<PostCustomer>,
+) -> Result<Reply<CustomerAdded>, ApiError> {
     let PostCustomer {
         name,
         display_name,
@@ -81,7 +81,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         quota,
         admin,
         server,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let mut form = quota.unwrap_or_default();
     let customer_name = short_name(&name);
     let name_as_entered = (customer_name != normalise_name(&name)).then(|| name.clone());

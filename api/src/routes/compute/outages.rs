@@ -1,12 +1,11 @@
 //! The route that lists the outages of servers.
 
+use api_types::List;
 use api_types::compute::{Outage, OutageCause};
-use log_format::event::Privilege;
+use api_types::routes::{self, OutageListQuery, UrlQuery};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use projections::decide::{OutageRecord, quoted};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::{find_server, paginate};
 use crate::dto::compute::ComputeView;
@@ -14,26 +13,11 @@ use crate::dto::page;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::visibility::Viewer;
 
-pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/outages", |call| Box::pin(list(call)))
-        .paged()
-        .may(Privilege::ServerRead)
-        .by_customer()];
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    #[serde(rename = "vps")]
-    server: Option<String>,
-    since: Option<String>,
-    until: Option<String>,
-    planned: Option<bool>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
+pub(in crate::routes) const ROUTES: &[Binding] = &[bind!(routes::LIST_OUTAGES, list)];
 
 fn parse_time(name: &str, text: Option<String>) -> Result<Option<Timestamp>, ApiError> {
     let advice = |text| {
@@ -48,16 +32,19 @@ fn parse_time(name: &str, text: Option<String>) -> Result<Option<Timestamp>, Api
     text.as_deref().map(read).transpose()
 }
 
-async fn list(mut call: Call) -> Result<Response, ApiError> {
+async fn list(
+    mut call: Call,
+    query: UrlQuery<OutageListQuery>,
+) -> Result<Reply<List<Outage>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let Query {
+    let OutageListQuery {
         server,
         since,
         until,
         planned,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let since = parse_time("since", since)?;
     let until = parse_time("until", until)?;
     let page = page::parse(page, per)?;

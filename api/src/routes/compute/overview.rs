@@ -1,10 +1,10 @@
 //! Routes for the overview: the cluster's condition and each host's load.
 
+use api_types::compute::{HostUsage, Overview};
+use api_types::routes;
 use futures_util::future::{join, join_all};
-use log_format::event::Privilege;
 use log_format::ids::HostId;
 use projections::decide::HostState;
-use warp::reply::Response;
 
 use super::phones::{FetchedHealth, answering_hosts};
 use super::readiness::fetch_memory;
@@ -12,15 +12,16 @@ use crate::dto::compute::may_see_server;
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/overview", |call| Box::pin(show_overview(call))).may(Privilege::HostRead),
-    Route::get("/host-usage", |call| Box::pin(list_hosts(call))).may(Privilege::HostRead),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::GET_OVERVIEW, show_overview),
+    bind!(routes::LIST_HOST_USAGE, list_hosts),
 ];
 
-async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
+async fn show_overview(mut call: Call) -> Result<Reply<Overview>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
@@ -30,7 +31,7 @@ async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
+async fn list_hosts(mut call: Call) -> Result<Reply<List<HostUsage>>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();

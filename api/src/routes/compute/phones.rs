@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_types::compute::{FailingAccount, Phone, PhoneList};
+use api_types::routes::{self, PageQuery, PhoneListQuery, UrlQuery};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
 use projections::decide::{HostState, Rights, Server};
 use projections::read::{Page, ReadModels};
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::{find_server, requested_page};
 use crate::app::App;
@@ -22,15 +21,13 @@ use crate::error::ApiError;
 use crate::ports::{HostHealth, PhoneQuery};
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call)))
-        .may(Privilege::ServerRead),
-    Route::get("/phones", |call| Box::pin(search(call)))
-        .may(Privilege::ServerRead)
-        .by_customer(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_SERVER_PHONES, list_of_server),
+    bind!(routes::FIND_PHONES, search),
 ];
 
 /// The maximum number of phones that a search fetches from one host.
@@ -130,10 +127,13 @@ impl FetchedHealth {
     }
 }
 
-async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
+async fn list_of_server(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<PhoneList>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
-    let Page { skip, take } = requested_page(&call)?;
+    let Page { skip, take } = requested_page(&call, query)?;
     let (id, host) = context.view(|views| {
         let id = find_server(views, rights, call.path_value("vps"))?;
         Ok::<_, ApiError>((id, views.compute.inventory().server(id).map(|server| server.place.host)))
@@ -151,24 +151,17 @@ async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
     context.json(&list.unwrap_or_default())
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Search {
-    #[serde(default)]
-    q: String,
-    system: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn search(mut call: Call) -> Result<Response, ApiError> {
+async fn search(
+    mut call: Call,
+    query: UrlQuery<PhoneListQuery>,
+) -> Result<Reply<PhoneList>, ApiError> {
     let context = read_present(&mut call).await?;
-    let Search {
+    let PhoneListQuery {
         q,
         system,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let Page { skip, take } = page::parse(page, per)?;
     let rights = call.rights()?;
     let refusal =

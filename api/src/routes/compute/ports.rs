@@ -1,13 +1,14 @@
 //! Routes that show and change who may reach which port of a server.
 
-use api_types::compute::{OtherPorts, PatchServerPorts};
+use api_types::access::Written;
+use api_types::compute::{OtherPorts, PatchServerPorts, ServerPorts};
+use api_types::routes::{self, JsonBody};
 use engine_protocol::PortVisits;
 use http::StatusCode;
-use log_format::event::{OpenTo, PortRange, Privilege, Protocol};
+use log_format::event::{OpenTo, PortRange, Protocol};
 use log_format::ids::ServerId;
 use projections::decide::{ComputeCommand, PortsChange, Refused, RoutingCommand, quoted};
 use projections::plan::inbound::sip_ports;
-use warp::reply::Response;
 
 use super::phones::answering_hosts;
 use super::{find_server, parse_field};
@@ -16,14 +17,13 @@ use crate::dto::compute::server_ports;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::harm;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/ports", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::patch("/vps/{vps}/ports", |call| Box::pin(change(call)))
-        .may(Privilege::ServerEdit)
-        .names_harm(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_SERVER_PORTS, show),
+    bind!(routes::CHANGE_SERVER_PORTS, change),
 ];
 
 const A_SOURCE: &str = "an address, a network such as 198.51.100.0/24, phones or everybody";
@@ -44,7 +44,7 @@ async fn fetch_visits(app: &App, id: ServerId) -> Option<PortVisits> {
     app.ports.engines.port_visits(host, id).await
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<ServerPorts>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
@@ -58,9 +58,12 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.json(&response.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
+async fn change(
+    mut call: Call,
+    body: JsonBody<PatchServerPorts>,
+) -> Result<Reply<Written>, ApiError> {
     let id = call.server().await?;
-    let change = parse_change(call.json().await?)?;
+    let change = parse_change(call.json(body).await?)?;
     let visits = if call.is_confirmed {
         None
     } else {

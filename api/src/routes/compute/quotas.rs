@@ -1,35 +1,33 @@
 //! Routes that show and set the texts and quotas of a customer, and the capacity of the hosts.
 
-use api_types::compute::{CustomerQuotas, PatchCustomer, PutCapacity};
+use api_types::access::Written;
+use api_types::compute::{ClusterCapacity, CustomerQuotas, PatchCustomer, PutCapacity};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{Privilege, Resource, ServerOption, Swap};
 use projections::decide::{
     ComputeCommand, CustomerCommand, DescriptionChange, Refused, SYSTEM, Server, short_name,
 };
-use warp::reply::Response;
 
 use super::phones::FetchedHealth;
 use crate::dto::compute::{ComputeView, health_of_rows};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/partitions/{partition}", |call| {
-        Box::pin(show_quotas(call))
-    })
-    .may(Privilege::ServerRead),
-    Route::patch("/partitions/{partition}", |call| Box::pin(set_quotas(call)))
-        .may(Privilege::CustomerEdit),
-    Route::get("/capacity", |call| Box::pin(show_capacity(call))).may(Privilege::HostRead),
-    Route::put("/capacity", |call| Box::pin(set_overbooking(call))).may(Privilege::StorageEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_CUSTOMER, show_quotas),
+    bind!(routes::SET_QUOTAS, set_quotas),
+    bind!(routes::SHOW_CAPACITY, show_capacity),
+    bind!(routes::SET_OVERBOOKING, set_overbooking),
 ];
 
 /// The highest quota for processors: those of a thousand large hosts.
 const MAX_CPUS: f64 = 1_000_000.0;
 
-async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
+async fn show_quotas(mut call: Call) -> Result<Reply<CustomerQuotas>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let name = short_name(call.path_value("partition"));
@@ -97,8 +95,11 @@ pub(super) fn parse_quotas(form: PatchCustomer) -> Result<Vec<(Resource, Option<
     Ok(given.collect())
 }
 
-async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
-    let form: PatchCustomer = call.json().await?;
+async fn set_quotas(
+    mut call: Call,
+    body: JsonBody<PatchCustomer>,
+) -> Result<Reply<Written>, ApiError> {
+    let form: PatchCustomer = call.json(body).await?;
     let customer = short_name(call.path_value("partition"));
     let texts = description_command(&customer, &form)?;
     let mut changes = Vec::from_iter(limits_command(&customer, &form));
@@ -152,14 +153,17 @@ pub(super) fn limits_command(customer: &str, form: &PatchCustomer) -> Option<Com
     })
 }
 
-async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
+async fn show_capacity(mut call: Call) -> Result<Reply<ClusterCapacity>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| ComputeView::new(views, now).capacity()))
 }
 
-async fn set_overbooking(mut call: Call) -> Result<Response, ApiError> {
-    let PutCapacity { memory_percent } = call.json().await?;
+async fn set_overbooking(
+    mut call: Call,
+    body: JsonBody<PutCapacity>,
+) -> Result<Reply<Written>, ApiError> {
+    let PutCapacity { memory_percent } = call.json(body).await?;
     call.submit_compute(
         StatusCode::OK,
         ComputeCommand::SetOverbooking {

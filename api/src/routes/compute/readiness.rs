@@ -1,15 +1,17 @@
 //! Routes for the readiness for a host's failure, the safety defaults, and the hosts' balance.
 
-use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
+use api_types::compute::{
+    Balance, BalanceMove, DefaultsEffect, HostTasksStarted, PostBalance, PutDefaults, Readiness,
+};
+use api_types::routes::{self, JsonBody, UrlQuery};
 use futures_util::future::{join, join_all};
 use http::StatusCode;
-use log_format::event::{BackupTarget, FailoverMode, Privilege, ReplicationInterval};
+use log_format::event::{BackupTarget, FailoverMode, ReplicationInterval};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{
     CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS, quoted,
 };
 use projections::readiness::MemoryInUse;
-use warp::reply::Response;
 
 use super::each_server::{ServerAction, TaskPerServer};
 use super::options::parse_copy_every;
@@ -19,21 +21,19 @@ use crate::app::App;
 use crate::dto::compute::{ComputeView, may_see_server};
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/readiness", |call| Box::pin(show(call))).may(Privilege::HostRead),
-    Route::get("/readiness/defaults", |call| Box::pin(show_defaults(call)))
-        .may(Privilege::HostRead),
-    Route::put("/readiness/defaults", |call| Box::pin(set_defaults(call)))
-        .may(Privilege::ReplicationEdit),
-    Route::get("/balance", |call| Box::pin(show_balance(call))).may(Privilege::HostRead),
-    Route::post("/balance", |call| Box::pin(apply_balance(call))).may(Privilege::ServerTakeover),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::GET_READINESS, show),
+    bind!(routes::GET_DEFAULTS, show_defaults),
+    bind!(routes::SET_DEFAULTS, set_defaults),
+    bind!(routes::GET_BALANCE, show_balance),
+    bind!(routes::APPLY_BALANCE, apply_balance),
 ];
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<Readiness>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
@@ -101,9 +101,12 @@ pub(in crate::routes) fn as_parameter_error(error: ApiError) -> ApiError {
 }
 
 /// Shows the defaults. With parameters, previews them after that change.
-async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
+async fn show_defaults(
+    mut call: Call,
+    query: UrlQuery<PutDefaults>,
+) -> Result<Reply<DefaultsEffect>, ApiError> {
     let context = read_present(&mut call).await?;
-    let change = parse_change(call.query()?).map_err(as_parameter_error)?;
+    let change = parse_change(call.query(query)?).map_err(as_parameter_error)?;
     let rights = call.rights()?;
     let now = context.now();
     context
@@ -113,9 +116,12 @@ async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
         .json(&context.view(|views| ComputeView::new(views, now).defaults_effect(&change, rights)))
 }
 
-async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
+async fn set_defaults(
+    mut call: Call,
+    body: JsonBody<PutDefaults>,
+) -> Result<Reply<DefaultsEffect>, ApiError> {
     require_all_customers(call.rights()?)?;
-    let change = parse_change(call.json().await?)?;
+    let change = parse_change(call.json(body).await?)?;
     call.catch_up_with_log().await;
     let reads = call.app.ports.reads.clone();
     let mut effect =
@@ -133,7 +139,7 @@ async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
+async fn show_balance(mut call: Call) -> Result<Reply<Balance>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
@@ -157,8 +163,11 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
-    let PostBalance { deadline_seconds } = call.optional_json().await?;
+async fn apply_balance(
+    mut call: Call,
+    body: JsonBody<PostBalance>,
+) -> Result<Reply<HostTasksStarted>, ApiError> {
+    let PostBalance { deadline_seconds } = call.optional_json(body).await?;
     call.catch_up_with_log().await;
     let write = call.idempotent_write()?;
     let app = call.app.clone();

@@ -3,14 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use api_types::compute::{DatasetWritten, PatchDataset};
+use api_types::compute::{DatasetWritten, PatchDataset, StartedTask};
+use api_types::routes::{self, JsonBody};
 use engine_protocol::{Password, RepositorySecrets};
 use http::StatusCode;
 use log_format::event::{Dataset, PoolRef, Privilege, Repository, Retention, Sealed};
 use projections::decide::{
     CommandBody, ComputeCommand, Refused, RemoteCommand, check_repository_location, quoted,
 };
-use warp::reply::Response;
 
 use super::backups::{first_pool, parse_keep_last};
 use super::server_access::api_error;
@@ -21,18 +21,12 @@ use crate::error::{ApiError, Code};
 use crate::ports::REPOSITORY_SECRETS;
 use crate::routes::call::Call;
 use crate::routes::harm;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::patch("/datasets/{dataset}", |call| Box::pin(change(call)))
-        .may(Privilege::ReplicationEdit)
-        .names_harm()
-        .merges(),
-    Route::post("/datasets/{dataset}/check", |call| {
-        Box::pin(check_repository(call))
-    })
-    .may(Privilege::ReplicationEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::CHANGE_DATASET, change),
+    bind!(routes::CHECK_DATASET, check_repository),
 ];
 
 /// The most bytes of a password and its keys together. A large SSH key has 4 KiB.
@@ -65,7 +59,7 @@ pub(super) async fn add(
     mut call: Call,
     dataset: Dataset,
     new: NewRepository,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<DatasetWritten>, ApiError> {
     let NewRepository {
         location,
         password,
@@ -157,8 +151,11 @@ fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Da
     })
 }
 
-async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let form: PatchDataset = call.secret_json().await?;
+async fn change(
+    mut call: Call,
+    body: JsonBody<PatchDataset>,
+) -> Result<Reply<DatasetWritten>, ApiError> {
+    let form: PatchDataset = call.secret_json(body).await?;
     check_rights(&mut call, false).await?;
     call.catch_up_with_log().await;
     let app = call.app.clone();
@@ -249,7 +246,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn check_repository(call: Call) -> Result<Response, ApiError> {
+async fn check_repository(call: Call) -> Result<Reply<StartedTask>, ApiError> {
     require_all_customers(call.rights()?)?;
     let command = ComputeCommand::Remote(RemoteCommand::CheckRepository(
         call.path_value("dataset").to_owned(),

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use api_types::compute::PutServerRootPassword;
+use api_types::routes::{self, JsonBody};
 use engine_protocol::Password;
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use http::StatusCode;
-use log_format::event::{EngineKind, GuestAccess, Privilege};
+use log_format::event::{EngineKind, GuestAccess};
 use tokio::time::timeout;
 use warp::reply::{Reply, Response};
 
@@ -15,12 +16,10 @@ use super::setup::check_root_password;
 use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[Route::put("/vps/{vps}/root-password", |call| {
-    Box::pin(set_password(call))
-})
-.may(Privilege::ServerEnter)];
+pub(in crate::routes) const ROUTES: &[Binding] =
+    &[bind!(routes::SET_SERVER_ROOT_PASSWORD, set_password)];
 
 /// Sets the password in a container. Debian's busybox has no `chpasswd`.
 const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf 'root:%s\n' "$word" | chpasswd
@@ -28,9 +27,12 @@ const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf '
 /// The timeout for setting the password.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-async fn set_password(mut call: Call) -> Result<Response, ApiError> {
+async fn set_password(
+    mut call: Call,
+    body: JsonBody<PutServerRootPassword>,
+) -> Result<Response, ApiError> {
     call.server().await?;
-    let PutServerRootPassword { root_password } = call.secret_json().await?;
+    let PutServerRootPassword { root_password } = call.secret_json(body).await?;
     check_root_password(&root_password)?;
     let server_access = ServerAccess::of_server(&mut call).await?;
     let server = server_access.server();

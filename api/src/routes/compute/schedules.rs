@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api_types::access::ProblemCode;
+use api_types::List;
+use api_types::access::{ProblemCode, Written};
 use api_types::cluster::HostName;
 use api_types::compute::{
-    LinkMeasured, PatchSchedule, PostLinkMeasure, PostSchedule, RunOfJob, RunStarted, RunWithTasks,
-    RunsStarted,
+    LinkMeasured, PatchSchedule, PostLinkMeasure, PostSchedule, Run, RunOfJob, RunStarted,
+    RunWithTasks, RunsStarted,
 };
+use api_types::routes::{self, JsonBody, PageQuery, ScheduleListQuery, UrlQuery};
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::event::{
-    Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection,
-};
+use log_format::event::{Destination, FailoverMode, FailoverPolicy, Rate, Schedule, Selection};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::RefusalText;
 use projections::decide::{
@@ -20,8 +20,7 @@ use projections::decide::{
     ScheduleDefinition, ScheduleState, Task, link_mbps, short_name,
 };
 use projections::read::ReadModels;
-use serde::{Deserialize, Serialize};
-use warp::reply::Response;
+use serde::Serialize;
 
 use super::sites::{find_site, site_error};
 use super::{
@@ -34,50 +33,28 @@ use crate::dto::page::{self, NameSearch};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::respond;
-use crate::routes::route::{Audit, Route};
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::visibility::Viewer;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/schedules", |call| Box::pin(list_schedules(call)))
-        .paged()
-        .may(Privilege::HostRead),
-    Route::post("/schedules", |call| Box::pin(add_schedule(call))).may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}", |call| {
-        Box::pin(show_schedule(call))
-    })
-    .may(Privilege::HostRead),
-    Route::patch("/schedules/{schedule}", |call| {
-        Box::pin(change_schedule(call))
-    })
-    .may(Privilege::ReplicationEdit)
-    .merges(),
-    Route::delete("/schedules/{schedule}", |call| {
-        Box::pin(remove_schedule(call))
-    })
-    .may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}/runs", |call| {
-        Box::pin(list_runs(call))
-    })
-    .paged()
-    .may(Privilege::HostRead),
-    Route::post("/schedules/{schedule}/runs", |call| Box::pin(run_now(call)))
-        .may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}/runs/{run}", |call| {
-        Box::pin(show_run(call))
-    })
-    .may(Privilege::HostRead),
-    Route::post("/vps/{vps}/replicate", |call| {
-        Box::pin(copy_server(call, ComputeCommand::Replicate))
-    })
-    .may(Privilege::ReplicationEdit),
-    Route::post("/vps/{vps}/backup", |call| {
-        Box::pin(copy_server(call, ComputeCommand::BackUp))
-    })
-    .may(Privilege::ReplicationEdit),
-    Route::post("/links/measure", |call| Box::pin(measure_link(call)))
-        .may(Privilege::ReplicationEdit)
-        .audited(Audit::HostLog),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_SCHEDULES, list_schedules),
+    bind!(routes::ADD_SCHEDULE, add_schedule),
+    bind!(routes::SHOW_SCHEDULE, show_schedule),
+    bind!(routes::CHANGE_SCHEDULE, change_schedule),
+    bind!(routes::REMOVE_SCHEDULE, remove_schedule),
+    bind!(routes::LIST_RUNS, list_runs),
+    bind!(routes::RUN_SCHEDULE, run_now),
+    bind!(routes::SHOW_RUN, show_run),
+    bind!(routes::REPLICATE_SERVER, |call| copy_server(
+        call,
+        ComputeCommand::Replicate
+    )),
+    bind!(routes::BACK_UP_SERVER, |call| copy_server(
+        call,
+        ComputeCommand::BackUp
+    )),
+    bind!(routes::MEASURE_LINK, measure_link),
 ];
 
 /// The most servers whose size is fetched for an estimate. The rest are assumed to be average.
@@ -94,8 +71,8 @@ fn find_schedule<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleS
 /// Fetches the progress of all running copies, then responds with the JSON that `read` builds.
 async fn respond_with_progress<T: Serialize>(
     mut call: Call,
-    read: fn(ComputeView<'_>, &Call) -> Result<T, ApiError>,
-) -> Result<Response, ApiError> {
+    read: impl FnOnce(ComputeView<'_>, &Call) -> Result<T, ApiError>,
+) -> Result<Reply<T>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let app = call.app.clone();
     let progress = context
@@ -113,20 +90,13 @@ async fn respond_with_progress<T: Serialize>(
     })?)
 }
 
-/// For compatibility, this route ignores unknown parameters.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ListQuery {
-    q: String,
-    kind: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list_schedules(call: Call) -> Result<Response, ApiError> {
+async fn list_schedules(
+    call: Call,
+    query: UrlQuery<ScheduleListQuery>,
+) -> Result<Reply<List<api_types::compute::Schedule>>, ApiError> {
     respond_with_progress(call, |compute_view, call| {
         let rights = call.rights()?;
-        let ListQuery { q, kind, page, per } = call.query()?;
+        let ScheduleListQuery { q, kind, page, per } = call.query(query)?;
         let search = NameSearch::new(&q);
         let kind = page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?;
         let servers = compute_view
@@ -159,21 +129,21 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn show_schedule(call: Call) -> Result<Response, ApiError> {
+async fn show_schedule(call: Call) -> Result<Reply<api_types::compute::Schedule>, ApiError> {
     respond_with_progress(call, |compute_view, call| {
         Ok(compute_view.schedule(find_schedule(compute_view.views, call)?, call.rights()?))
     })
     .await
 }
 
-async fn list_runs(call: Call) -> Result<Response, ApiError> {
+async fn list_runs(call: Call, query: UrlQuery<PageQuery>) -> Result<Reply<List<Run>>, ApiError> {
     respond_with_progress(call, |compute_view, call| {
         let runs = Vec::from_iter(find_schedule(compute_view.views, call)?.runs.iter().rev());
         Ok(paginate(
             &call.pages,
             compute_view,
             runs,
-            requested_page(call)?,
+            requested_page(call, query)?,
             |run| run.id,
         )
         .map(|run| compute_view.run(run)))
@@ -181,7 +151,7 @@ async fn list_runs(call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn show_run(call: Call) -> Result<Response, ApiError> {
+async fn show_run(call: Call) -> Result<Reply<RunWithTasks>, ApiError> {
     respond_with_progress(call, |compute_view, call| {
         let runs = &find_schedule(compute_view.views, call)?.runs;
         let rights = call.rights()?;
@@ -338,8 +308,11 @@ fn host_destination(app: &App, host_name: &str, keep: u16) -> Result<Destination
     })
 }
 
-async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
-    let mut form: PostSchedule = call.json().await?;
+async fn add_schedule(
+    mut call: Call,
+    body: JsonBody<PostSchedule>,
+) -> Result<Reply<Written>, ApiError> {
+    let mut form: PostSchedule = call.json(body).await?;
     call.catch_up_with_log().await;
     let destination = match (form.to.take(), form.to_site.take(), form.dataset.take()) {
         (Some(host), None, None) => host_destination(&call.app, &host, DEFAULT_POINTS_KEPT)?,
@@ -393,8 +366,11 @@ fn fixed_field_error(field: &str) -> ApiError {
     )
 }
 
-async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
-    let PatchSchedule(form) = call.json().await?;
+async fn change_schedule(
+    mut call: Call,
+    body: JsonBody<PatchSchedule>,
+) -> Result<Reply<Written>, ApiError> {
+    let PatchSchedule(form) = call.json(body).await?;
     let (mut before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
         .map(|plan| (plan.schedule.clone(), plan.failover))?;
     let failover = changed_failover(&form, &before.destination, policy)?;
@@ -432,13 +408,13 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::OK, command).await
 }
 
-async fn remove_schedule(call: Call) -> Result<Response, ApiError> {
+async fn remove_schedule(call: Call) -> Result<Reply<Written>, ApiError> {
     let name = call.path_value("schedule").to_owned();
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSchedule(name))
         .await
 }
 
-async fn run_now(call: Call) -> Result<Response, ApiError> {
+async fn run_now(call: Call) -> Result<Reply<RunStarted>, ApiError> {
     let write = call.idempotent_write()?;
     let ports = call.app.ports.clone();
     let name = call.path_value("schedule").to_owned();
@@ -465,7 +441,7 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
 async fn copy_server(
     mut call: Call,
     command: fn(ServerId) -> ComputeCommand,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<RunsStarted>, ApiError> {
     let server = call.server().await?;
     let write = call.idempotent_write()?;
     let ports = call.app.ports.clone();
@@ -498,13 +474,16 @@ async fn copy_server(
 /// Measures the transfer rate from the host that has most of the selected servers to the target,
 /// and estimates the size and duration of their first full copy. The link to a site is measured
 /// from the host that handles the request.
-async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
+async fn measure_link(
+    mut call: Call,
+    body: JsonBody<PostLinkMeasure>,
+) -> Result<Reply<LinkMeasured>, ApiError> {
     let PostLinkMeasure {
         to,
         to_site,
         servers,
         customer,
-    } = call.json().await?;
+    } = call.json(body).await?;
     call.revalidate_caller().await?;
     let app = call.app.clone();
     let selection = parse_server_selection(&call, servers, customer)?.unwrap_or(Selection::All);

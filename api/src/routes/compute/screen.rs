@@ -1,10 +1,11 @@
 //! The screen of a virtual machine. Its WebSocket carries the VNC protocol in binary messages, as
 //! noVNC expects. An error is sent as the WebSocket's close reason.
 
+use api_types::routes;
 use engine_protocol::session::{Frame, SessionRequest};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
-use log_format::event::{GuestAccess, Privilege};
+use log_format::event::GuestAccess;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Message};
@@ -15,13 +16,9 @@ use super::websocket::{self, Socket};
 use crate::error::ApiError;
 use crate::ports::GuestSession;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] =
-    &[
-        Route::get("/vps/{vps}/screen", |call| Box::pin(open_screen(call)))
-            .may(Privilege::ServerEnter),
-    ];
+pub(in crate::routes) const ROUTES: &[Binding] = &[bind!(routes::OPEN_SERVER_SCREEN, open_screen)];
 
 /// The longest reason for closing a WebSocket, by RFC 6455.
 const MAX_REASON_BYTES: usize = 123;

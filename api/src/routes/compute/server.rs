@@ -1,9 +1,11 @@
 //! Routes that create, show, change, start, stop, clone and delete a server.
 
+use api_types::access::Written;
 use api_types::compute::{
     self as dto, PatchServer, PostServer, PostServerClone, PostServerStop, PostWhenIdle,
     PutServerMac, ServerProtection,
 };
+use api_types::routes::{self, JsonBody, PurgeQuery, ShowServerQuery, UrlQuery};
 use engine_protocol::{GuestSetup, format_bytes};
 use http::StatusCode;
 use log_format::event::{
@@ -14,8 +16,6 @@ use projections::decide::{
     ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Refused, Rights, Server,
     ServerChange, quoted, short_name,
 };
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::idle::{command_for, idle_deadline};
 use super::images::find_source;
@@ -29,32 +29,20 @@ use crate::dto::compute::{ComputeView, server_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps", |call| Box::pin(create_server(call)))
-        .may(Privilege::ServerEdit)
-        .waits(),
-    Route::get("/vps/{vps}", |call| Box::pin(show_server(call))).may(Privilege::ServerRead),
-    Route::patch("/vps/{vps}", |call| Box::pin(change_server(call))).may(Privilege::ServerEdit),
-    Route::delete("/vps/{vps}", |call| Box::pin(delete_server(call)))
-        .may(Privilege::ServerEdit)
-        .waits(),
-    Route::post("/vps/{vps}/start", |call| Box::pin(start_server(call)))
-        .may(Privilege::ServerOperate)
-        .waits(),
-    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_server(call)))
-        .may(Privilege::ServerOperate)
-        .waits(),
-    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_server(call)))
-        .may(Privilege::ServerOperate)
-        .waits(),
-    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_server(call)))
-        .may(Privilege::ServerEdit)
-        .waits(),
-    Route::post("/vps/{vps}/eject", |call| Box::pin(eject_iso(call))).may(Privilege::ServerEdit),
-    Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::ServerEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::CREATE_SERVER, create_server),
+    bind!(routes::SHOW_SERVER, show_server),
+    bind!(routes::CHANGE_SERVER, change_server),
+    bind!(routes::DELETE_SERVER, delete_server),
+    bind!(routes::START_SERVER, start_server),
+    bind!(routes::STOP_SERVER, stop_server),
+    bind!(routes::RESTART_SERVER, restart_server),
+    bind!(routes::CLONE_SERVER, clone_server),
+    bind!(routes::EJECT_SERVER_ISO, eject_iso),
+    bind!(routes::SET_SERVER_MAC, set_mac),
 ];
 
 /// The template for a new server if the request names neither a template nor an image.
@@ -72,13 +60,10 @@ pub(super) fn visible_health_check(rights: &Rights, server: &Server) -> String {
     }
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ShowServerQuery {
-    usage: Option<bool>,
-}
-
-async fn show_server(mut call: Call) -> Result<Response, ApiError> {
+async fn show_server(
+    mut call: Call,
+    query: UrlQuery<ShowServerQuery>,
+) -> Result<Reply<dto::ServerWithUsage>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let app = call.app.clone();
@@ -92,7 +77,7 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
             }),
         ))
     })?;
-    let ShowServerQuery { usage: wants_usage } = call.query()?;
+    let ShowServerQuery { usage: wants_usage } = call.query(query)?;
     let usage = match host {
         Some(host) if wants_usage != Some(false) => app.ports.engines.usage(host, id).await,
         Some(_) | None => None,
@@ -196,8 +181,11 @@ async fn parse_source(
     Ok(source)
 }
 
-async fn create_server(mut call: Call) -> Result<Response, ApiError> {
-    let form: PostServer = call.json().await?;
+async fn create_server(
+    mut call: Call,
+    body: JsonBody<PostServer>,
+) -> Result<Reply<dto::ServerCreated>, ApiError> {
+    let form: PostServer = call.json(body).await?;
     let given = form.options();
     let engine = form
         .engine
@@ -347,9 +335,12 @@ async fn fetch_data_size(
     None
 }
 
-async fn change_server(mut call: Call) -> Result<Response, ApiError> {
+async fn change_server(
+    mut call: Call,
+    body: JsonBody<PatchServer>,
+) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
-    let form: PatchServer = call.json().await?;
+    let form: PatchServer = call.json(body).await?;
     refuse_disk_below_data(&mut call, server, form.disk_bytes).await?;
     let trunks = super::options::parse_trunks(&form)?;
     let given = form.options();
@@ -387,9 +378,9 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
     call.submit_together(StatusCode::OK, changes).await
 }
 
-async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
+async fn set_mac(mut call: Call, body: JsonBody<PutServerMac>) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
-    let PutServerMac { mac, live } = call.json().await?;
+    let PutServerMac { mac, live } = call.json(body).await?;
     let change = ServerChange {
         mac: Some(parse_mac(&mac)?),
         is_live: live,
@@ -406,7 +397,7 @@ async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
+async fn eject_iso(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let empty = vec![ServerOption::Iso(String::new())];
     call.submit_compute(
@@ -420,9 +411,12 @@ async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn delete_server(mut call: Call) -> Result<Response, ApiError> {
+async fn delete_server(
+    mut call: Call,
+    query: UrlQuery<PurgeQuery>,
+) -> Result<Reply<dto::StartedTask>, ApiError> {
     let server = call.server().await?;
-    let is_purge = super::deleted::is_purge(&call)?;
+    let is_purge = super::deleted::is_purge(&call, query)?;
     call.submit_task(if is_purge {
         ComputeCommand::Purge(server)
     } else {
@@ -431,19 +425,22 @@ async fn delete_server(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn start_server(mut call: Call) -> Result<Response, ApiError> {
+async fn start_server(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     call.submit_power_change(server, ComputeCommand::Start(server))
         .await
 }
 
-async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
+async fn stop_server(
+    mut call: Call,
+    body: JsonBody<PostServerStop>,
+) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let PostServerStop {
         grace_seconds,
         when_idle,
         deadline_seconds,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let deadline = idle_deadline(PostWhenIdle {
         when_idle: Some(when_idle),
         deadline_seconds,
@@ -463,12 +460,15 @@ async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
         .start_task(command_for(server, IdleWork::Stop(grace_seconds), deadline))
         .await?;
     match started.task {
-        Some(_) => super::accepted_response(&started, &started),
+        Some(_) => Ok(super::accepted_response(&started, &started)?.into_other_answer()),
         None => respond::written(StatusCode::OK, LogIndex::new(started.log_index)),
     }
 }
 
-async fn clone_server(mut call: Call) -> Result<Response, ApiError> {
+async fn clone_server(
+    mut call: Call,
+    body: JsonBody<PostServerClone>,
+) -> Result<Reply<dto::StartedTask>, ApiError> {
     let original = call.server().await?;
     let PostServerClone {
         name,
@@ -479,7 +479,7 @@ async fn clone_server(mut call: Call) -> Result<Response, ApiError> {
         exclude_from_backup,
         start,
         with_trunks,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let nic = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     let exclusion = parse_backup_exclusion(exclude_from_backup)?.unwrap_or_default();
     let clone = NewClone {
@@ -494,9 +494,12 @@ async fn clone_server(mut call: Call) -> Result<Response, ApiError> {
     call.submit_task(ComputeCommand::Clone(clone)).await
 }
 
-async fn restart_server(mut call: Call) -> Result<Response, ApiError> {
+async fn restart_server(
+    mut call: Call,
+    body: JsonBody<PostWhenIdle>,
+) -> Result<Reply<dto::StartedTask>, ApiError> {
     let server = call.server().await?;
-    let deadline = idle_deadline(call.optional_json().await?)?;
+    let deadline = idle_deadline(call.optional_json(body).await?)?;
     call.submit_task(command_for(server, IdleWork::Restart, deadline))
         .await
 }

@@ -7,13 +7,12 @@ use std::collections::BTreeSet;
 use api_types::compute::{
     self as dto, ServerCounts, ServerList, ServerName, ServerState, ServerTrouble,
 };
-use log_format::event::Privilege;
+use api_types::routes::{self, ServerListQuery, UrlQuery};
 use log_format::ids::ServerId;
 use projections::alerts;
 use projections::decide::{Rights, Server};
 use projections::read::{Page, SortOrder};
-use serde::{Deserialize, Serialize};
-use warp::reply::Response;
+use serde::Serialize;
 
 use super::phones::FetchedHealth;
 use super::readiness::as_parameter_error;
@@ -26,16 +25,18 @@ use crate::pages::Pages;
 use crate::routes::alerts::check_kind;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps", |call| Box::pin(list(call, page_of_servers)))
-        .paged()
-        .may(Privilege::ServerRead)
-        .by_customer(),
-    Route::get("/vps-names", |call| Box::pin(list(call, all_names)))
-        .may(Privilege::ServerRead)
-        .by_customer(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_SERVERS, |call, query| list(
+        call,
+        query,
+        page_of_servers
+    )),
+    bind!(routes::LIST_SERVER_NAMES, |call, query| list(
+        call, query, all_names
+    )),
 ];
 
 type Filter = fn(&ServerRow<'_>) -> bool;
@@ -116,20 +117,6 @@ const SORTS: [(&str, Sort); 12] = [
     }),
 ];
 
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Query {
-    q: String,
-    host: Option<String>,
-    state: Option<String>,
-    alert: Option<String>,
-    only: Option<String>,
-    pbx: String,
-    sort: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
 /// The servers that a request asks for, in its order.
 struct MatchingServers<'a> {
     compute_view: ComputeView<'a>,
@@ -141,10 +128,11 @@ struct MatchingServers<'a> {
 
 async fn list<T: Serialize>(
     mut call: Call,
+    query: UrlQuery<ServerListQuery>,
     answer: fn(MatchingServers<'_>, &Rights) -> T,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<T>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let Query {
+    let ServerListQuery {
         q,
         host,
         state,
@@ -154,7 +142,7 @@ async fn list<T: Serialize>(
         sort,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let rights = call.rights()?;
     let page = page::parse(page, per)?;
     let search = NameSearch::new(&q);

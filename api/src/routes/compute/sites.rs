@@ -5,9 +5,12 @@
 
 pub(in crate::routes) mod servers;
 
+use api_types::access::Written;
 use api_types::compute::{
-    PatchSite, PostSite, PostSiteInvitation, PutSiteNetwork, SiteInvitation, SiteRemoval,
+    PatchSite, PostSite, PostSiteInvitation, PutSiteNetwork, SiteInvitation, SitePoints,
+    SiteRemoval,
 };
+use api_types::routes::{self, JsonBody, PageQuery, RemoveSiteQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{Privilege, Problem, Site};
 use projections::decide::{
@@ -15,8 +18,6 @@ use projections::decide::{
     SourceChange, normalise_name,
 };
 use projections::read::ReadModels;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::server_access::api_error;
 use super::{
@@ -27,28 +28,20 @@ use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/sites", |call| Box::pin(list_sites(call))).may(Privilege::HostRead),
-    Route::post("/sites", |call| Box::pin(add_site(call))).may(Privilege::HostMembers),
-    Route::post("/site-invitations", |call| Box::pin(invite(call))).may(Privilege::HostMembers),
-    Route::get("/sites/{site}", |call| Box::pin(show_site(call))).may(Privilege::HostRead),
-    Route::patch("/sites/{site}", |call| Box::pin(change_source(call))).may(Privilege::HostMembers),
-    Route::delete("/sites/{site}", |call| Box::pin(remove_site(call))).may(Privilege::HostMembers),
-    Route::get("/sites/{site}/points", |call| Box::pin(list_points(call)))
-        .paged()
-        .may(Privilege::HostRead),
-    Route::put("/sites/{site}/networks/{network}", |call| {
-        Box::pin(map_network(call))
-    })
-    .may(Privilege::ReplicationEdit),
-    Route::delete("/sites/{site}/networks/{network}", |call| {
-        Box::pin(unmap_network(call))
-    })
-    .may(Privilege::ReplicationEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_SITES, list_sites),
+    bind!(routes::ADD_SITE, add_site),
+    bind!(routes::INVITE_SOURCE, invite),
+    bind!(routes::SHOW_SITE, show_site),
+    bind!(routes::CHANGE_SOURCE, change_source),
+    bind!(routes::REMOVE_SITE, remove_site),
+    bind!(routes::LIST_SITE_POINTS, list_points),
+    bind!(routes::MAP_SITE_NETWORK, map_network),
+    bind!(routes::UNMAP_SITE_NETWORK, unmap_network),
 ];
 
 pub(super) fn find_site<'a>(
@@ -72,7 +65,7 @@ pub(super) fn site_error(problem: Problem) -> ApiError {
     }
 }
 
-async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
+async fn list_sites(mut call: Call) -> Result<Reply<List<api_types::compute::Site>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let sees_sites = call.rights()?.has_access_to_all();
@@ -90,7 +83,7 @@ async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn show_site(mut call: Call) -> Result<Response, ApiError> {
+async fn show_site(mut call: Call) -> Result<Reply<api_types::compute::Site>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let rights = call.rights()?;
@@ -100,9 +93,12 @@ async fn show_site(mut call: Call) -> Result<Response, ApiError> {
     })?)
 }
 
-async fn list_points(mut call: Call) -> Result<Response, ApiError> {
+async fn list_points(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<SitePoints>, ApiError> {
     let context = read_present(&mut call).await?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let now = context.now();
     let app = call.app.clone();
     let rights = call.rights()?.clone();
@@ -176,7 +172,10 @@ async fn check_pairing(
     }
 }
 
-async fn invite(mut call: Call) -> Result<Response, ApiError> {
+async fn invite(
+    mut call: Call,
+    body: JsonBody<PostSiteInvitation>,
+) -> Result<Reply<SiteInvitation>, ApiError> {
     // A repeated request makes another secret, so it must be a command of its own.
     let PostSiteInvitation {
         name,
@@ -185,7 +184,7 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
         customer,
         address,
         host,
-    } = call.secret_json().await?;
+    } = call.secret_json(body).await?;
     let before = check_pairing(&mut call, &name, true).await?;
     let app = call.app.clone();
     let former_host = if host.is_none() {
@@ -232,8 +231,8 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::CREATED, &answer)
 }
 
-async fn add_site(mut call: Call) -> Result<Response, ApiError> {
-    let PostSite { name, invitation } = call.secret_json().await?;
+async fn add_site(mut call: Call, body: JsonBody<PostSite>) -> Result<Reply<Written>, ApiError> {
+    let PostSite { name, invitation } = call.secret_json(body).await?;
     let before = check_pairing(&mut call, &name, false).await?;
     let app = call.app.clone();
     let pairing = app
@@ -248,11 +247,14 @@ async fn add_site(mut call: Call) -> Result<Response, ApiError> {
         .await
 }
 
-async fn change_source(mut call: Call) -> Result<Response, ApiError> {
+async fn change_source(
+    mut call: Call,
+    body: JsonBody<PatchSite>,
+) -> Result<Reply<Written>, ApiError> {
     let PatchSite {
         quota_bytes,
         keep_days,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let name = call.path_value("site").to_owned();
     let command = RemoteCommand::ChangeSource {
         name,
@@ -265,15 +267,11 @@ async fn change_source(mut call: Call) -> Result<Response, ApiError> {
         .await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RemoveSiteQuery {
-    #[serde(default)]
-    with_points: bool,
-}
-
-async fn remove_site(call: Call) -> Result<Response, ApiError> {
-    let RemoveSiteQuery { with_points } = call.query()?;
+async fn remove_site(
+    call: Call,
+    query: UrlQuery<RemoveSiteQuery>,
+) -> Result<Reply<SiteRemoval>, ApiError> {
+    let RemoveSiteQuery { with_points } = call.query(query)?;
     let name = call.path_value("site").to_owned();
     let app = call.app.clone();
     let command = ComputeCommand::Remote(RemoteCommand::RemoveSite {
@@ -294,16 +292,19 @@ async fn remove_site(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn map_network(mut call: Call) -> Result<Response, ApiError> {
-    let PutSiteNetwork { to } = call.json().await?;
+async fn map_network(
+    mut call: Call,
+    body: JsonBody<PutSiteNetwork>,
+) -> Result<Reply<Written>, ApiError> {
+    let PutSiteNetwork { to } = call.json(body).await?;
     set_mapping(call, Some(to)).await
 }
 
-async fn unmap_network(call: Call) -> Result<Response, ApiError> {
+async fn unmap_network(call: Call) -> Result<Reply<Written>, ApiError> {
     set_mapping(call, None).await
 }
 
-async fn set_mapping(call: Call, to: Option<String>) -> Result<Response, ApiError> {
+async fn set_mapping(call: Call, to: Option<String>) -> Result<Reply<Written>, ApiError> {
     let [site, network] = ["site", "network"].map(|name| call.path_value(name).to_owned());
     let command = RemoteCommand::MapNetwork {
         source: site,

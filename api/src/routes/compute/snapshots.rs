@@ -1,37 +1,34 @@
 //! Routes that take and remove the snapshots of a server, and roll the server back.
 
-use api_types::compute::{PostServerRollback, PostServerSnapshot};
+use api_types::access::Written;
+use api_types::compute::{PostServerRollback, PostServerSnapshot, StartedTask};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use log_format::event::Privilege;
 use projections::decide::ComputeCommand;
-use warp::reply::Response;
 
 use super::find_point_of;
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/snapshots", |call| Box::pin(take_snapshot(call)))
-        .may(Privilege::ServerEdit)
-        .waits(),
-    Route::delete("/vps/{vps}/snapshots/{label}", |call| {
-        Box::pin(remove_snapshot(call))
-    })
-    .may(Privilege::ServerEdit),
-    Route::post("/vps/{vps}/rollback", |call| Box::pin(roll_back(call)))
-        .may(Privilege::ServerEdit)
-        .waits(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::TAKE_SERVER_SNAPSHOT, take_snapshot),
+    bind!(routes::REMOVE_SERVER_SNAPSHOT, remove_snapshot),
+    bind!(routes::ROLL_SERVER_BACK, roll_back),
 ];
 
-async fn take_snapshot(mut call: Call) -> Result<Response, ApiError> {
+async fn take_snapshot(
+    mut call: Call,
+    body: JsonBody<PostServerSnapshot>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let server = call.server().await?;
-    let PostServerSnapshot { label } = call.json().await?;
+    let PostServerSnapshot { label } = call.json(body).await?;
     call.submit_task(ComputeCommand::Snapshot { server, label })
         .await
 }
 
-async fn remove_snapshot(mut call: Call) -> Result<Response, ApiError> {
+async fn remove_snapshot(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let server = call.server().await?;
     let label = call.path_value("label").to_owned();
     call.submit_compute(
@@ -41,9 +38,12 @@ async fn remove_snapshot(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn roll_back(mut call: Call) -> Result<Response, ApiError> {
+async fn roll_back(
+    mut call: Call,
+    body: JsonBody<PostServerRollback>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let server = call.server().await?;
-    let PostServerRollback { to } = call.json().await?;
+    let PostServerRollback { to } = call.json(body).await?;
     let point = find_point_of(&call.app.ports.reads.views(), server, &to)?;
     call.submit_task(ComputeCommand::Rollback(point)).await
 }

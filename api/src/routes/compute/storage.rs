@@ -1,14 +1,15 @@
 //! Routes that list the hosts' capabilities, pools and server templates, and make, grow,
 //! repair and remove a pool.
 
-use api_types::compute::{PatchPool, PostPool, PostPoolReplace, PostPoolScrub};
+use api_types::compute::{
+    HostStorage, PatchPool, PostPool, PostPoolReplace, PostPoolScrub, StartedTask, TemplateList,
+};
+use api_types::routes::{self, JsonBody, PoolQuery, UrlQuery};
 use engine_protocol::read_ceph_files;
 use futures_util::future::join_all;
-use log_format::event::{PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
+use log_format::event::{PoolChange, PoolRef, PoolSite, StoreKind};
 use log_format::ids::HostId;
 use projections::decide::ComputeCommand;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::{named_or_local_host, parse_choice};
 use crate::dto::compute::{ComputeView, hosts_for_servers};
@@ -17,28 +18,21 @@ use crate::error::ApiError;
 use crate::ports::CEPH_KEY;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/storage", |call| Box::pin(list_storage(call))).may(Privilege::HostRead),
-    Route::post("/storage/pools", |call| Box::pin(make_pool(call))).may(Privilege::StorageEdit),
-    Route::patch("/storage/pools/{name}", |call| Box::pin(grow_pool(call)))
-        .may(Privilege::StorageEdit),
-    Route::delete("/storage/pools/{name}", |call| Box::pin(remove_pool(call)))
-        .may(Privilege::StorageEdit),
-    Route::post("/storage/pools/{name}/scrub", |call| {
-        Box::pin(scrub_pool(call))
-    })
-    .may(Privilege::StorageEdit),
-    Route::post("/storage/pools/{name}/replace", |call| {
-        Box::pin(replace_disk(call))
-    })
-    .may(Privilege::StorageEdit),
-    Route::get("/templates", |call| Box::pin(list_templates(call))).may(Privilege::ServerRead),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_STORAGE, list_storage),
+    bind!(routes::MAKE_POOL, make_pool),
+    bind!(routes::GROW_POOL, grow_pool),
+    bind!(routes::REMOVE_POOL, remove_pool),
+    bind!(routes::SCRUB_POOL, scrub_pool),
+    bind!(routes::REPLACE_POOL_DISK, replace_disk),
+    bind!(routes::LIST_TEMPLATES, list_templates),
 ];
 
-async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
+async fn list_storage(mut call: Call) -> Result<Reply<List<HostStorage>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let app = call.app.clone();
@@ -69,7 +63,10 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
+async fn make_pool(
+    mut call: Call,
+    body: JsonBody<PostPool>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let PostPool {
         host,
         name,
@@ -79,7 +76,7 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
         ceph_config,
         ceph_keyring,
         ceph_user,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let has_ceph = ceph_config.is_some() || ceph_keyring.is_some() || ceph_user.is_some();
     if has_ceph {
         call.mark_body_secret()?;
@@ -129,22 +126,31 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-async fn grow_pool(mut call: Call) -> Result<Response, ApiError> {
-    let PatchPool { host, loop_bytes } = call.json().await?;
+async fn grow_pool(
+    mut call: Call,
+    body: JsonBody<PatchPool>,
+) -> Result<Reply<StartedTask>, ApiError> {
+    let PatchPool { host, loop_bytes } = call.json(body).await?;
     change_pool(call, host, PoolChange::Grow(loop_bytes)).await
 }
 
-async fn scrub_pool(mut call: Call) -> Result<Response, ApiError> {
-    let PostPoolScrub { host } = call.json().await?;
+async fn scrub_pool(
+    mut call: Call,
+    body: JsonBody<PostPoolScrub>,
+) -> Result<Reply<StartedTask>, ApiError> {
+    let PostPoolScrub { host } = call.json(body).await?;
     change_pool(call, host, PoolChange::Scrub).await
 }
 
-async fn replace_disk(mut call: Call) -> Result<Response, ApiError> {
+async fn replace_disk(
+    mut call: Call,
+    body: JsonBody<PostPoolReplace>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let PostPoolReplace {
         host,
         old_disk,
         new_disk,
-    } = call.json().await?;
+    } = call.json(body).await?;
     change_pool(
         call,
         host,
@@ -156,14 +162,11 @@ async fn replace_disk(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PoolQuery {
-    host: Option<String>,
-}
-
-async fn remove_pool(call: Call) -> Result<Response, ApiError> {
-    let PoolQuery { host } = call.query()?;
+async fn remove_pool(
+    call: Call,
+    query: UrlQuery<PoolQuery>,
+) -> Result<Reply<StartedTask>, ApiError> {
+    let PoolQuery { host } = call.query(query)?;
     change_pool(call, host, PoolChange::Remove).await
 }
 
@@ -171,7 +174,7 @@ async fn change_pool(
     call: Call,
     host: Option<String>,
     change: PoolChange,
-) -> Result<Response, ApiError> {
+) -> Result<Reply<StartedTask>, ApiError> {
     let host = named_or_local_host(&call.app, host.as_deref())?;
     let place = PoolRef {
         host,
@@ -184,7 +187,7 @@ async fn change_pool(
     .await
 }
 
-async fn list_templates(mut call: Call) -> Result<Response, ApiError> {
+async fn list_templates(mut call: Call) -> Result<Reply<TemplateList>, ApiError> {
     let context = read_present(&mut call).await?;
     let now = context.now();
     let this_host = context.cluster().this_host;

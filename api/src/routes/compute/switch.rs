@@ -1,10 +1,13 @@
 //! Routes that list a server's recovery points, test one, and move the server to another host.
 
-use api_types::compute::{PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle};
-use log_format::event::{PoolRef, Privilege, RecoveryPoint, SnapshotPurpose};
+use api_types::List;
+use api_types::compute::{
+    Point, PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle, StartedTask,
+};
+use api_types::routes::{self, JsonBody, PageQuery, UrlQuery};
+use log_format::event::{PoolRef, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId};
 use projections::decide::{Compute, ComputeCommand, IdleWork, RefusalText, Refused, Server};
-use warp::reply::Response;
 
 use super::idle::{command_for, idle_deadline};
 use super::{find_host, find_point, find_server, paginate, requested_page};
@@ -12,31 +15,23 @@ use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call)))
-        .paged()
-        .may(Privilege::ServerRead),
-    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call)))
-        .may(Privilege::ServerTakeover)
-        .waits(),
-    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call)))
-        .may(Privilege::ServerTakeover)
-        .waits(),
-    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call)))
-        .may(Privilege::ServerTakeover)
-        .waits(),
-    Route::post("/vps/{vps}/drill", |call| {
-        Box::pin(test_boot_recovery_point(call))
-    })
-    .may(Privilege::ServerTakeover)
-    .waits(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_SERVER_POINTS, list_points),
+    bind!(routes::MOVE_SERVER, move_to_host),
+    bind!(routes::FAIL_BACK_SERVER, fail_back),
+    bind!(routes::TAKE_OVER_SERVER, take_over),
+    bind!(routes::DRILL_SERVER, test_boot_recovery_point),
 ];
 
-async fn list_points(mut call: Call) -> Result<Response, ApiError> {
+async fn list_points(
+    mut call: Call,
+    query: UrlQuery<PageQuery>,
+) -> Result<Reply<List<Point>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
-    let page = requested_page(&call)?;
+    let page = requested_page(&call, query)?;
     let now = context.now();
     context.json(&context.view(|views| {
         let compute_view = ComputeView::new(views, now);
@@ -76,7 +71,10 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     })?)
 }
 
-async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
+async fn move_to_host(
+    mut call: Call,
+    body: JsonBody<PostServerMove>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let server = call.server().await?;
     let PostServerMove {
         to,
@@ -84,7 +82,7 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
         live,
         when_idle,
         deadline_seconds,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let current_host = call
         .app
         .ports
@@ -127,21 +125,27 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     call.submit_task(command).await
 }
 
-async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
+async fn fail_back(
+    mut call: Call,
+    body: JsonBody<PostWhenIdle>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let server = call.server().await?;
-    let deadline = idle_deadline(call.optional_json().await?)?;
+    let deadline = idle_deadline(call.optional_json(body).await?)?;
     call.submit_task(command_for(server, IdleWork::Move(None), deadline))
         .await
 }
 
-async fn take_over(mut call: Call) -> Result<Response, ApiError> {
+async fn take_over(
+    mut call: Call,
+    body: JsonBody<PostServerTakeover>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let server = call.server().await?;
     let PostServerTakeover {
         to,
         point,
         source_is_off,
         reason,
-    } = call.json().await?;
+    } = call.json(body).await?;
     let to = to
         .map(|typed| find_host(&call.app, "to", &typed))
         .transpose()?;
@@ -199,9 +203,12 @@ pub(super) fn takeover_target(
         .host)
 }
 
-async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> {
+async fn test_boot_recovery_point(
+    mut call: Call,
+    body: JsonBody<PostServerTarget>,
+) -> Result<Reply<StartedTask>, ApiError> {
     let server = call.server().await?;
-    let PostServerTarget { to } = call.json().await?;
+    let PostServerTarget { to } = call.json(body).await?;
     let to = find_host(&call.app, "to", &to)?;
     call.submit_task(ComputeCommand::RestoreTestOnHost { server, host: to })
         .await

@@ -1,14 +1,14 @@
 //! Routes for the tasks that create, copy and move servers. The separate route `/tasks`
 //! lists the background tasks of the host process.
 
+use api_types::List;
+use api_types::access::Written;
 use api_types::compute::TaskState;
+use api_types::routes::{self, TaskListQuery, UrlQuery};
 use http::StatusCode;
-use log_format::event::Privilege;
 use log_format::ids::TaskId;
 use projections::decide::{ComputeCommand, Refused, SYSTEM, Task};
 use projections::read::ReadModels;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use super::idle::fetch_health_for_waiting_tasks;
 use super::{fetch_task_progress, find_by_prefix, find_server, paginate};
@@ -17,22 +17,15 @@ use crate::dto::page::{self, NameSearch};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
-use crate::routes::route::Route;
+use crate::routes::respond::Reply;
+use crate::routes::route::{Binding, bind};
 use crate::visibility::Viewer;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps-tasks", |call| Box::pin(list_tasks(call)))
-        .paged()
-        .may(Privilege::ServerRead)
-        .by_customer(),
-    Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call)))
-        .may(Privilege::ServerRead)
-        .waits(),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::LIST_TASKS, list_tasks),
+    bind!(routes::SHOW_TASK, show_task),
     // The cancel command also checks for the privilege that was needed to start the task.
-    Route::post("/vps-tasks/{task}/cancel", |call| {
-        Box::pin(cancel_task(call))
-    })
-    .may(Privilege::ServerOperate),
+    bind!(routes::CANCEL_TASK, cancel_task),
 ];
 
 fn task_from_path(call: &Call, views: &ReadModels) -> Result<TaskId, ApiError> {
@@ -44,19 +37,10 @@ fn task_from_path(call: &Call, views: &ReadModels) -> Result<TaskId, ApiError> {
     find_by_prefix("task", visible.map(|task| task.id), call.path_value("task"))
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct TaskListQuery {
-    #[serde(rename = "vps")]
-    server: Option<String>,
-    #[serde(default)]
-    q: String,
-    state: Option<String>,
-    page: Option<usize>,
-    per: Option<usize>,
-}
-
-async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
+async fn list_tasks(
+    mut call: Call,
+    query: UrlQuery<TaskListQuery>,
+) -> Result<Reply<List<api_types::compute::Task>>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let TaskListQuery {
         server,
@@ -64,7 +48,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
         state,
         page,
         per,
-    } = call.query()?;
+    } = call.query(query)?;
     let search = NameSearch::new(&q);
     let state = page::parse_word("state", state.as_deref(), TaskState::WORDS)?;
     let page = page::parse(page, per)?;
@@ -130,7 +114,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-async fn show_task(mut call: Call) -> Result<Response, ApiError> {
+async fn show_task(mut call: Call) -> Result<Reply<api_types::compute::Task>, ApiError> {
     let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let id = context.view(|views| task_from_path(&call, views))?;
     let app = call.app.clone();
@@ -157,7 +141,7 @@ async fn show_task(mut call: Call) -> Result<Response, ApiError> {
     context.json(&task.ok_or_else(|| Refused::NotFound("task", id.to_string()))?)
 }
 
-async fn cancel_task(mut call: Call) -> Result<Response, ApiError> {
+async fn cancel_task(mut call: Call) -> Result<Reply<Written>, ApiError> {
     call.catch_up_with_log().await;
     let id = task_from_path(&call, &call.app.ports.reads.views())?;
     call.submit_compute(StatusCode::OK, ComputeCommand::Cancel(id))

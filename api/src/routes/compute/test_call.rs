@@ -1,15 +1,16 @@
 //! Routes that make a test call, show the last ones, and choose their account.
 
-use api_types::compute::{PutServerTestCall, TestCallMode};
+use api_types::access::Written;
+use api_types::compute::{PutServerTestCall, ServerTestCalls, TestCall, TestCallMode};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use log_format::event::{Privilege, ProblemCode, TestAccount, TestCallOccasion, TestCallSetting};
+use log_format::event::{ProblemCode, TestAccount, TestCallOccasion, TestCallSetting};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, ComputeCommand, RecordedTestCall, Refused, ServerPhase, TestCallCommand,
     check_test_account, quoted,
 };
-use warp::reply::Response;
 
 use super::find_server;
 use super::server_access::api_error;
@@ -18,29 +19,26 @@ use crate::dto::compute::{server_test_calls, test_call};
 use crate::error::ApiError;
 use crate::ports::TEST_ACCOUNT_PASSWORD;
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/test-call", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::post("/vps/{vps}/test-call", |call| {
-        Box::pin(place_test_call(call))
-    })
-    .may(Privilege::ServerEdit),
-    Route::put("/vps/{vps}/test-call", |call| Box::pin(set(call))).may(Privilege::ServerEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_SERVER_TEST_CALLS, show),
+    bind!(routes::MAKE_SERVER_TEST_CALL, place_test_call),
+    bind!(routes::SET_SERVER_TEST_CALL, set),
 ];
 
 const MAX_PASSWORD_BYTES: usize = 256;
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call) -> Result<Reply<ServerTestCalls>, ApiError> {
     let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
     context.json(&context.view(|views| server_test_calls(views.compute.servers().test_calls(id))))
 }
 
-async fn place_test_call(mut call: Call) -> Result<Response, ApiError> {
+async fn place_test_call(mut call: Call) -> Result<Reply<TestCall>, ApiError> {
     let id = call.server().await?;
     let write = call.idempotent_write()?;
     let ports = &call.app.ports;
@@ -88,9 +86,12 @@ fn host_to_call_from(app: &App, id: ServerId) -> Result<HostId, Refused> {
     Ok(server.place.host)
 }
 
-async fn set(mut call: Call) -> Result<Response, ApiError> {
+async fn set(
+    mut call: Call,
+    body: JsonBody<PutServerTestCall>,
+) -> Result<Reply<Written>, ApiError> {
     let id = call.server().await?;
-    let form = call.secret_json().await?;
+    let form = call.secret_json(body).await?;
     let setting = parse_setting(&call.app, form).await?;
     call.submit_compute(
         StatusCode::OK,

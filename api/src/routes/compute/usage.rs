@@ -2,55 +2,46 @@
 
 use std::collections::BTreeMap;
 
+use api_types::access::Written;
 use api_types::compute::{MonthUsage, PutUsageTimeZone};
+use api_types::routes::{self, JsonBody, UrlQuery, UsageQuery};
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::event::{Privilege, ServerUsage};
+use log_format::event::ServerUsage;
 use log_format::ids::HostId;
 use projections::decide::{ComputeCommand, Month, quoted};
 use projections::plan::meter::OpenDays;
-use serde::Deserialize;
-use warp::reply::Response;
 
 use crate::app::App;
 use crate::dto::compute::{ComputeView, with_rows};
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::routes::users::read_present;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::put("/usage/time-zone", |call| Box::pin(set_time_zone(call)))
-        .may(Privilege::CustomerEdit),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::SHOW_USAGE, show),
+    bind!(routes::SET_USAGE_TIME_ZONE, set_time_zone),
 ];
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Query {
-    month: Option<String>,
-    /// Unlike the filter of other lists, this may name a removed customer, whose last bill is still
-    /// due.
-    #[serde(rename = "partition")]
-    customer: Option<String>,
-    format: Option<String>,
-}
-
-async fn set_time_zone(mut call: Call) -> Result<Response, ApiError> {
+async fn set_time_zone(
+    mut call: Call,
+    body: JsonBody<PutUsageTimeZone>,
+) -> Result<Reply<Written>, ApiError> {
     super::require_all_customers(call.rights()?)?;
-    let PutUsageTimeZone { time_zone } = call.json().await?;
+    let PutUsageTimeZone { time_zone } = call.json(body).await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::SetBillingZone(time_zone))
         .await
 }
 
-async fn show(mut call: Call) -> Result<Response, ApiError> {
+async fn show(mut call: Call, query: UrlQuery<UsageQuery>) -> Result<Reply<MonthUsage>, ApiError> {
     let context = read_present(&mut call).await?;
-    let Query {
+    let UsageQuery {
         month,
         customer,
         format,
-    } = call.query()?;
+    } = call.query(query)?;
     if !matches!(format.as_deref(), None | Some("json" | "csv")) {
         return Err(ApiError::invalid_parameter("format", "choose json or csv"));
     }
@@ -132,10 +123,10 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         ))
     })?;
     match format.as_deref() {
-        Some("csv") => Ok(context.add_freshness_headers(respond::with_body(
-            "text/csv; charset=utf-8",
-            report.to_csv(),
-        ))),
+        Some("csv") => {
+            let csv = respond::with_body("text/csv; charset=utf-8", report.to_csv());
+            Ok(Reply::in_other_form(context.add_freshness_headers(csv)))
+        }
         _ => context.json(&report),
     }
 }

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use api_types::compute::{MovedIn, StartedTask, TaskState};
+use api_types::routes::{PassQuery, UrlQuery};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, ImportResult};
 use http::StatusCode;
@@ -11,7 +12,6 @@ use log_format::event::{BackupExclusion, EngineKind, GuestAccess, OwnRules, Serv
 use log_format::ids::ServerId;
 use projections::decide::RefusalText;
 use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYSTEM, ServerChange};
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::super::files::{discard_rest, stream_attachment};
@@ -22,7 +22,7 @@ use crate::app::App;
 use crate::dto::compute::escape_for_display;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
-use crate::routes::respond;
+use crate::routes::respond::{self, Reply};
 use crate::write::IdempotentWrite;
 
 /// The memory for a machine whose memory is unknown. FreePBX needs this much.
@@ -292,17 +292,13 @@ pub(super) async fn list_files(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PassQuery {
-    #[serde(default)]
-    changes: bool,
-}
-
-pub(super) async fn receive_pass(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn receive_pass(
+    mut call: Call,
+    query: UrlQuery<PassQuery>,
+) -> Result<Reply<MovedIn>, ApiError> {
     let PassQuery {
         changes: has_changes,
-    } = call.query()?;
+    } = call.query(query)?;
     let server_access = ServerAccess::of_server(&mut call).await?;
     let server = server_access.server();
     let label = check_can_receive_pass(&server_access.app, server_access.server())?;

@@ -1,17 +1,19 @@
 //! Routes for the retention of call records and the protection from toll fraud.
 
+use api_types::access::Written;
 use api_types::compute::{
     CallSettings, Home, PatchCallSettings, PutHome, PutTollSettings, TollSettings,
 };
+use api_types::routes::JsonBody;
 use http::StatusCode;
 use log_format::event::{CallRetention, CustomerTollFraudSet, HomeCountrySet, RuleMode};
 use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, normalise_name};
-use warp::reply::Response;
 
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::compute::options::{parse_always_called, parse_home};
 use crate::routes::compute::parse_choice;
+use crate::routes::respond::Reply;
 use crate::routes::{harm, respond};
 
 fn current_settings(call: &Call) -> Result<CallSettings, ApiError> {
@@ -41,18 +43,21 @@ fn current_settings(call: &Call) -> Result<CallSettings, ApiError> {
     })
 }
 
-pub(super) async fn show(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn show(mut call: Call) -> Result<Reply<CallSettings>, ApiError> {
     crate::routes::users::read_present(&mut call)
         .await?
         .json(&current_settings(&call)?)
 }
 
-pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn change(
+    mut call: Call,
+    body: JsonBody<PatchCallSettings>,
+) -> Result<Reply<CallSettings>, ApiError> {
     let PatchCallSettings {
         message_days,
         summary_days,
         size_bytes,
-    } = call.json().await?;
+    } = call.json(body).await?;
     call.catch_up_with_log().await;
     let change = RetentionChange {
         customer: current_settings(&call)?.customer,
@@ -91,14 +96,19 @@ fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> 
     ))
 }
 
-pub(super) async fn show_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn show_toll_fraud_settings(
+    mut call: Call,
+) -> Result<Reply<TollSettings>, ApiError> {
     crate::routes::users::read_present(&mut call)
         .await?
         .json(&toll_fraud_settings(&call)?.1)
 }
 
-pub(super) async fn set_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {
-    let PutTollSettings { mode, always_call } = call.json().await?;
+pub(super) async fn set_toll_fraud_settings(
+    mut call: Call,
+    body: JsonBody<PutTollSettings>,
+) -> Result<Reply<TollSettings>, ApiError> {
+    let PutTollSettings { mode, always_call } = call.json(body).await?;
     let mode = mode
         .map(|typed| parse_choice("mode", typed.as_str(), &RuleMode::ALL, RuleMode::name))
         .transpose()?;
@@ -129,14 +139,17 @@ fn home(call: &Call) -> Result<Home, ApiError> {
     })
 }
 
-pub(super) async fn show_home(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn show_home(mut call: Call) -> Result<Reply<Home>, ApiError> {
     crate::routes::users::read_present(&mut call)
         .await?
         .json(&home(&call)?)
 }
 
-pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
-    let PutHome { country } = call.json().await?;
+pub(super) async fn set_home(
+    mut call: Call,
+    body: JsonBody<PutHome>,
+) -> Result<Reply<Home>, ApiError> {
+    let PutHome { country } = call.json(body).await?;
     let country = parse_home("country", &country)?;
     call.catch_up_with_log().await;
     let set = HomeCountrySet {
@@ -148,7 +161,7 @@ pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::OK, &home(&call)?)
 }
 
-pub(super) async fn allow_calls(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn allow_calls(mut call: Call) -> Result<Reply<Written>, ApiError> {
     let id = call.server().await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::AllowTollCalls(id))
         .await

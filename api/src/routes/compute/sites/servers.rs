@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api_types::compute::{PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange};
+use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, Privilege, RecoveryPoint, SourceState, TaskKind, Text};
@@ -12,7 +13,6 @@ use projections::decide::{
     CommandBody, Compute, ComputeCommand, Expiry, ListItem, MAX_BATCH, Refused, RemoteCommand,
     Task, quoted,
 };
-use warp::reply::Response;
 
 use super::{find_site, site_error};
 use crate::app::App;
@@ -21,16 +21,14 @@ use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::compute::each_server::{ServerAction, TaskPerServer};
 use crate::routes::compute::{find_by_prefix, find_host};
-use crate::routes::respond;
-use crate::routes::route::Route;
+use crate::routes::respond::{self, Reply};
+use crate::routes::route::{Binding, bind};
 use crate::write::IdempotentWrite;
 
-pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/sites/{site}/drill", |call| Box::pin(drill(call))).may(Privilege::ServerEdit),
-    Route::post("/sites/{site}/takeover", |call| Box::pin(take_over(call)))
-        .may(Privilege::ServerTakeover),
-    Route::post("/sites/{site}/failback", |call| Box::pin(fail_back(call)))
-        .may(Privilege::ServerTakeover),
+pub(in crate::routes) const ROUTES: &[Binding] = &[
+    bind!(routes::DRILL_SITE, drill),
+    bind!(routes::TAKE_OVER_SITE, take_over),
+    bind!(routes::FAIL_BACK_SITE, fail_back),
 ];
 
 /// How long the allowlist of a source applies here after a takeover: 30 days.
@@ -148,8 +146,11 @@ fn follow_or_submit(
     )
 }
 
-async fn drill(mut call: Call) -> Result<Response, ApiError> {
-    let form: PostSiteServers = call.json().await?;
+async fn drill(
+    mut call: Call,
+    body: JsonBody<PostSiteServers>,
+) -> Result<Reply<SiteTasksStarted>, ApiError> {
+    let form: PostSiteServers = call.json(body).await?;
     if form.to.is_some() {
         return Err(ApiError::invalid_field(
             "to",
@@ -169,13 +170,16 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::ACCEPTED, &started.await?)
 }
 
-async fn take_over(mut call: Call) -> Result<Response, ApiError> {
+async fn take_over(
+    mut call: Call,
+    body: JsonBody<PostSiteTakeover>,
+) -> Result<Reply<SiteTasksStarted>, ApiError> {
     let PostSiteTakeover {
         servers,
         all,
         source_is_off,
         point,
-    } = call.json().await?;
+    } = call.json(body).await?;
     call.catch_up_with_log().await;
     call.rights()?.require(Privilege::ServerTakeoverForce)?;
     let chosen = select_servers_of_source(
@@ -320,8 +324,11 @@ async fn copy_source_allowlist(
     (allowed, problem)
 }
 
-async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
-    let form: PostSiteServers = call.json().await?;
+async fn fail_back(
+    mut call: Call,
+    body: JsonBody<PostSiteServers>,
+) -> Result<Reply<SiteTasksStarted>, ApiError> {
+    let form: PostSiteServers = call.json(body).await?;
     call.catch_up_with_log().await;
     let to = form
         .to
