@@ -26,3 +26,7 @@ pub fn shortest_prefix_if_too_wide(network: &IpNet) -> Option<u8> {
     };
     (network.prefix_len() < shortest).then_some(shortest)
 }
+
+/// The maximum number of feeds: each may take some megabytes on every host, and administrators
+/// cannot watch more.
+pub const MAX_FEEDS: usize = 16;

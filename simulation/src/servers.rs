@@ -301,8 +301,8 @@ impl Site {
     fn inject_faults(&mut self, context: &StepContext<'_>) {
         for (host, state) in &context.states {
             let is_protected = state
-                .servers()
-                .any(|server| server.is_on && state.replicas(server).next().is_some());
+                .inventory().servers()
+                .any(|server| server.is_on && state.inventory().replicas(server).next().is_some());
             if self.is_unattended && !is_protected && self.prng.chance_per_mille(200) {
                 let command = users::next_protection_command(&mut self.prng, state, *host);
                 self.requests
@@ -338,7 +338,7 @@ impl Site {
                 };
                 self.stop_gracefully(*host, absence, context.now);
             }
-            for server in state.servers() {
+            for server in state.inventory().servers() {
                 if self.prng.chance_per_mille(20) {
                     // The chosen server ends its call, or begins one.
                     if !self.servers_with_calls.remove(&server.id) {
@@ -349,7 +349,7 @@ impl Site {
             }
             // The start that follows a crash races with the stop of a move or a takeover.
             let is_critical = state
-                .open_tasks()
+                .inventory().open_tasks()
                 .any(|task| task.changes_host() && task.at.host == *host);
             if self
                 .prng

@@ -149,10 +149,10 @@ impl Checks {
         let state = self.model.compute();
         self.forced.retain(|(server, host)| {
             state
-                .open_tasks()
+                .inventory().open_tasks()
                 .any(|task| task.server() == Some(*server) && task.changes_host())
                 || state
-                    .leftovers()
+                    .inventory().leftovers()
                     .any(|(leftover, _)| (leftover.server, leftover.place.host) == (*server, *host))
         });
         check_pruned(&points_before, state, &events)?;
@@ -169,10 +169,10 @@ impl Checks {
     ) -> Result<(), Violation> {
         let state = self.model.compute();
         let is_done = *outcome == TaskOutcome::Completed;
-        let Some(task) = state.task(id) else {
+        let Some(task) = state.inventory().task(id) else {
             return require(false, || format!("{id} ends and never began"));
         };
-        let server = task.server().and_then(|id| state.server(id));
+        let server = task.server().and_then(|id| state.inventory().server(id));
         let has_effect = match &task.work {
             Kind::MakePool { .. }
             | Kind::ChangePool(_)
@@ -185,7 +185,7 @@ impl Checks {
             | Kind::Restart => is_done,
             Kind::Snapshot { label } => task
                 .server()
-                .and_then(|server| state.snapshot_by_label(server, label))
+                .and_then(|server| state.copies().snapshot_by_label(server, label))
                 .is_some(),
             Kind::Rollback { .. } if is_interrupted(task) => {
                 self.work.exempted.interrupted_rollback = 1;
@@ -203,7 +203,7 @@ impl Checks {
             Kind::Delete => server.is_none(),
             Kind::Copy { to, .. } => task
                 .server()
-                .and_then(|server| state.point(server, task.point(), to))
+                .and_then(|server| state.inventory().point(server, task.point(), to))
                 .is_some(),
             Kind::Move { to } | Kind::Takeover { to, .. } => {
                 server.is_some_and(|server| server.place == *to)
@@ -231,7 +231,7 @@ impl Checks {
     ) -> Result<(), Violation> {
         let state = self.model.compute();
         let task = state
-            .tasks()
+            .inventory().tasks()
             .find(|task| task.server() == Some(id) && task.changes_host());
         let (
             Some(Task {
@@ -240,7 +240,7 @@ impl Checks {
                 ..
             }),
             Some(server),
-        ) = (task, state.server(id))
+        ) = (task, state.inventory().server(id))
         else {
             return Ok(());
         };
@@ -254,7 +254,7 @@ impl Checks {
             .is_some_and(|engine| engine.guests.contains_key(&id));
         // A reverted move keeps what the server may have written at its target.
         let leftover = state
-            .leftovers()
+            .inventory().leftovers()
             .map(|(leftover, _)| leftover)
             .find(|leftover| {
                 leftover.server == id
@@ -343,7 +343,7 @@ impl Checks {
     /// The first thing that is unfinished, or that differs between the log and the engines.
     pub(super) fn pending_work(&self, machines: Machines<'_>, now: Duration) -> Option<String> {
         let state = self.model.compute();
-        if let Some(task) = state.open_tasks().next() {
+        if let Some(task) = state.inventory().open_tasks().next() {
             return Some(format!(
                 "the job {} ({}) stays at {:?}",
                 task.id,
@@ -352,17 +352,17 @@ impl Checks {
             ));
         }
         let leftover = state
-            .leftovers()
+            .inventory().leftovers()
             .next()
             .map(|(leftover, _)| format!("{leftover:?} stays"));
         let open_run = || {
             state
-                .plans()
+                .copies().plans()
                 .find_map(|plan| plan.open_run())
                 .map(|run| format!("{run:?} stays open"))
         };
         let wrong_server = || {
-            let server = state.servers().find(|server| {
+            let server = state.inventory().servers().find(|server| {
                 !is_in_desired_state(state, server, machines, now)
                     && !awaits_rollback(state, server)
             })?;
@@ -374,7 +374,7 @@ impl Checks {
             })
         };
         let absent_host = || {
-            let is_back = |host: &&HostId| state.host(**host).is_some() && !state.is_away(**host);
+            let is_back = |host: &&HostId| state.inventory().host(**host).is_some() && !state.inventory().is_away(**host);
             machines
                 .engines
                 .keys()
@@ -402,7 +402,7 @@ fn is_interrupted(task: &Task) -> bool {
 /// Whether a server may lack its volume because of a rollback.
 fn awaits_rollback(state: &Compute, server: &Server) -> bool {
     let mut server_tasks = state
-        .tasks()
+        .inventory().tasks()
         .filter(|task| task.server() == Some(server.id) && task.at == server.place);
     server_tasks.any(|task| task.is_replacing_volume() || is_interrupted(task))
 }
@@ -418,7 +418,7 @@ fn is_in_desired_state(
         .get(&server.place.host)
         .is_some_and(|engine| engine.is_plugged_in(server.id, now));
     runs == server.is_on
-        && state.state_of(server)
+        && state.inventory().state_of(server)
             == if server.is_on {
                 ServerPhase::Running
             } else {
@@ -433,12 +433,12 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
     }
     let is_used = |id: &ServerId, pool: &str| {
         state
-            .server(*id)
+            .inventory().server(*id)
             .is_some_and(|server| server.place.host == host && server.place.pool == pool)
     };
     let has_points = |id: &ServerId| {
         state
-            .points_of(*id)
+            .inventory().points_of(*id)
             .iter()
             .any(|point| point.place.host == host && point.place.pool == SHARED)
     };
@@ -450,7 +450,7 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         .map(|(id, _)| id)
         .or(engine.guests.keys().find(|id| {
             state
-                .server(**id)
+                .inventory().server(**id)
                 .is_none_or(|server| server.place.host != host)
         }))
         .or(engine
@@ -460,7 +460,7 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         .or(engine.disk.drafts.first());
     let is_named = |snapshot_key: &SnapshotKey| {
         state
-            .points()
+            .inventory().points()
             .any(|point| point.place.host == host && snapshot_key_of(point) == *snapshot_key)
     };
     let snapshot = engine
@@ -476,7 +476,7 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
 fn describe_stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
     let is_used = |id: ServerId| {
         state
-            .server(id)
+            .inventory().server(id)
             .is_some_and(|server| server.place.pool == SHARED)
     };
     let is_for_snapshots =
@@ -487,7 +487,7 @@ fn describe_stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) ->
         .or(store.drafts.first());
     let snapshot = store.snapshots.keys().find(|snapshot_key| {
         state
-            .points()
+            .inventory().points()
             .all(|point| snapshot_key_of(point) != **snapshot_key)
     });
     let snapshot = snapshot
@@ -513,7 +513,7 @@ fn check_pruned(
     for old in points_before
         .iter()
         .filter(is_replica_or_backup)
-        .filter(|old| state.point(old.server, old.id, &old.place).is_none())
+        .filter(|old| state.inventory().point(old.server, old.id, &old.place).is_none())
     {
         let removes_its_server = |event: &&ComputeEvent| {
             matches!(event, ComputeEvent::ServerRemoved(removed) if removed.subject.id == old.server
@@ -523,10 +523,10 @@ fn check_pruned(
         let may_move = matches!(old.purpose, SnapshotPurpose::Replica(_));
         // Another job may replace one that follows the defaults, and a user may switch the defaults
         // off.
-        let follows_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.plan(schedule).is_some_and(|plan| plan.follows_defaults));
+        let follows_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.copies().plan(schedule).is_some_and(|plan| plan.follows_defaults));
         let are_copies_off = follows_defaults
             && state
-                .server(old.server)
+                .inventory().server(old.server)
                 .is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));
         let is_peer = |new: &&RecoveryPoint| {
             (new.purpose == old.purpose && (may_move || new.place == old.place))
@@ -539,7 +539,7 @@ fn check_pruned(
                 .any(|earlier| earlier == peer)
         };
         let has_newer = state
-            .points_of(old.server)
+            .inventory().points_of(old.server)
             .iter()
             .filter(is_peer)
             .any(|peer| !is_older(peer));
@@ -553,7 +553,7 @@ fn check_pruned(
 
 fn is_copied(state: &Compute, server: &Server) -> bool {
     state
-        .plans()
+        .copies().plans()
         .any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
 }
 
@@ -561,7 +561,7 @@ fn check_unique_names_and_addresses(state: &Compute) -> Result<(), Violation> {
     let mut names = BTreeSet::new();
     let mut addresses = BTreeSet::new();
     let mut macs = BTreeSet::new();
-    for Server { profile, .. } in state.servers() {
+    for Server { profile, .. } in state.inventory().servers() {
         let is_unique = profile
             .addresses()
             .all(|address| addresses.insert(address.address))
@@ -575,13 +575,13 @@ fn check_unique_names_and_addresses(state: &Compute) -> Result<(), Violation> {
 
 /// Checks that every point and every volume that the log names exists on its host.
 fn check_data_exists(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> {
-    for point in state.points() {
+    for point in state.inventory().points() {
         let is_there = machines
             .store(&point.place)
             .is_some_and(|store| store.snapshots.contains_key(&snapshot_key_of(point)));
         require(is_there, || format!("lost: {point:?}"))?;
     }
-    for server in state.servers() {
+    for server in state.inventory().servers() {
         let is_exempting = |task: &Task| {
             task.server() == Some(server.id) && (task.creates_server() || task.work == Kind::Delete)
         };
@@ -590,7 +590,7 @@ fn check_data_exists(state: &Compute, machines: Machines<'_>) -> Result<(), Viol
             .and_then(|store| store.volume(server.id, &server.place.pool))
             .is_some();
         require(
-            is_there || state.open_tasks().any(is_exempting) || awaits_rollback(state, server),
+            is_there || state.inventory().open_tasks().any(is_exempting) || awaits_rollback(state, server),
             || format!("no volume: {server:?}"),
         )?;
     }

@@ -225,9 +225,9 @@ impl Site {
         context: &StepContext<'_>,
     ) -> Option<Result<Output, Problem>> {
         let state = context.states.get(&host)?;
-        let task = state.task(id)?;
+        let task = state.inventory().task(id)?;
         let failed = Some(Err(problem(ProblemCode::EngineFailed)));
-        let program = state.update_command_of(task)?.program.as_str();
+        let program = state.tasks().update_command_of(task)?.program.as_str();
         let runs = self.engines.get(&host).is_some_and(|engine| {
             task.server()
                 .is_some_and(|server| engine.guests.contains_key(&server))
@@ -251,7 +251,7 @@ impl Site {
                 let [.., last_byte] = id.get();
                 let is_unchanged = program == "false"
                     && last_byte.is_multiple_of(2)
-                    && state.knows_unchanged_updates();
+                    && state.tasks().knows_unchanged_updates();
                 let ending = if is_unchanged {
                     Output::Unchanged
                 } else {
@@ -410,7 +410,7 @@ impl Site {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
         Some(
-            expected_transfer(state, host, request.task, request.epoch_token.server)
+            expected_transfer(state.tasks(), host, request.task, request.epoch_token.server)
                 .is_some_and(|wanted| wanted == *request),
         )
     }

@@ -101,7 +101,7 @@ pub(super) struct PlainCluster {
 
 /// How long a host is silent before the leader marks it inactive, as in the product.
 pub(super) fn inactive_after(state: &Compute, host: HostId) -> Duration {
-    if state.are_servers_silent(host) {
+    if state.failover().are_servers_silent(host) {
         VANISHED_AFTER
     } else {
         INACTIVE_AFTER
@@ -168,13 +168,13 @@ impl PlainCluster {
     pub(super) fn connect_phones(&mut self) -> Result<(), Violation> {
         self.site.phones.has_agents = true;
         if let Some(add) = users::add_network_command()
-            && self.state().networks().next().is_none()
+            && self.state().networks().all().next().is_none()
         {
             self.submit(HostId::new(1), add)?;
         }
         let seen = self
             .state()
-            .networks()
+            .networks().all()
             .map(|network| (network.clone(), BridgeState::Other))
             .collect();
         self.submit(
@@ -460,22 +460,22 @@ impl PlainCluster {
         }
         let state = self.site.model().compute();
         let (lapses, since) = &mut self.leader;
-        lapses.record_lease_policies(state, self.now);
+        lapses.record_lease_policies(state.failover(), self.now);
         let leader = Leader {
             host: HostId::new(0),
             since: *since,
             now: self.now,
             log_now: START.after(self.now),
         };
-        for report in lapses.due_reports(state, leader) {
+        for report in lapses.due_reports(state.failover(), leader) {
             self.decide_as_leader(CommandBody::compute(ComputeCommand::Report(report)))?;
         }
         for _ in 0..MAX_DECISIONS {
-            let revision = self.state().revision();
-            if self.now.subsec_millis() == 0 && self.state().may_be_due(START.after(self.now)) {
+            let revision = self.state().inventory().revision();
+            if self.now.subsec_millis() == 0 && self.state().tasks().may_be_due(START.after(self.now)) {
                 self.decide_as_leader(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;
             }
-            if revision == self.state().revision() {
+            if revision == self.state().inventory().revision() {
                 break;
             }
         }

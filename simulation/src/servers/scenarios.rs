@@ -62,7 +62,7 @@ pub fn scenarios() -> Result<usize, Violation> {
     let plain = prepare_cluster()?;
     let pbx = plain
         .state()
-        .server_named("pbx")
+        .inventory().server_named("pbx")
         .ok_or_else(|| missing_violation("the server"))?
         .id;
     for (name, scenario) in SCENARIOS {
@@ -132,7 +132,7 @@ impl Fixture {
         })?;
         self.plain
             .state()
-            .server_named(name)
+            .inventory().server_named(name)
             .map(|server| server.id)
             .ok_or_else(|| missing_violation(name))
     }
@@ -167,7 +167,7 @@ impl Fixture {
         let point = self
             .plain
             .state()
-            .replicas(self.server()?)
+            .inventory().replicas(self.server()?)
             .rfind(|point| point.place.host == to);
         let point = point.map(|point| point.id);
         let takeover = ComputeCommand::Takeover {
@@ -196,7 +196,7 @@ impl Fixture {
     fn server(&self) -> Result<&Server, Violation> {
         self.plain
             .state()
-            .server(self.pbx)
+            .inventory().server(self.pbx)
             .ok_or_else(|| missing_violation("the server"))
     }
 
@@ -204,7 +204,7 @@ impl Fixture {
         let hosts = Vec::from_iter(
             self.plain
                 .state()
-                .replicas(self.server()?)
+                .inventory().replicas(self.server()?)
                 .map(|point| point.place.host),
         );
         expect(
@@ -305,7 +305,7 @@ fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> CheckR
     fixture.until(|plain| {
         plain
             .state()
-            .server(pbx)
+            .inventory().server(pbx)
             .is_some_and(|server| server.place.host == STANDBY)
     })?;
     fixture.inject(STANDBY, Disruption::CutOff, 60);
@@ -360,7 +360,7 @@ fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> CheckResult
     fixture.inject(HOME, Disruption::Stop, 6);
     fixture.advance_seconds(4)?;
     fixture.take_over(STANDBY)?;
-    fixture.until(|plain| !plain.state().is_away(HOME))?;
+    fixture.until(|plain| !plain.state().inventory().is_away(HOME))?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(18, Some(STANDBY))?;
     fixture
@@ -375,7 +375,7 @@ fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> CheckResult
 fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(
     fixture: &mut Fixture,
 ) -> CheckResult {
-    let leases = fixture.plain.state().leases_of(HOME);
+    let leases = fixture.plain.state().inventory().leases_of(HOME);
     fixture.inject(HOME, Disruption::ShutDown, 5);
     fixture.expect_after(30, Some(HOME))?;
     fixture.until(|plain| {
@@ -410,7 +410,7 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(
 fn a_server_whose_target_is_away_needs_no_lease(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(STANDBY, Disruption::Stop, 10);
-    fixture.until(|plain| plain.state().is_away(STANDBY))?;
+    fixture.until(|plain| plain.state().inventory().is_away(STANDBY))?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(40, Some(HOME))?;
     expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")?;
@@ -557,7 +557,7 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixtur
     fixture.until(|plain| {
         plain
             .state()
-            .open_tasks()
+            .inventory().open_tasks()
             .any(|task| task.result_of(Step::Stop).is_some())
     })?;
     fixture.delay_start(fixture.plain.now)?;
@@ -593,7 +593,7 @@ fn a_move_that_turns_back_keeps_what_was_written_at_its_target(
     let is_kept = fixture
         .plain
         .state()
-        .points_of(pbx)
+        .inventory().points_of(pbx)
         .iter()
         .any(|point| point.place.host == VAULT);
     expect(is_kept, "the target keeps its volume as a snapshot")
@@ -620,7 +620,7 @@ fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> CheckResult 
     let output = fixture
         .plain
         .state()
-        .tasks()
+        .inventory().tasks()
         .next()
         .and_then(|task| task.output_of(Step::AwaitIdle));
     expect(
@@ -657,7 +657,7 @@ fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> CheckRes
     let mut max_open_tasks = 0;
     for _ in 0..60 {
         fixture.plain.step()?;
-        max_open_tasks = max_open_tasks.max(fixture.plain.state().open_tasks().count());
+        max_open_tasks = max_open_tasks.max(fixture.plain.state().inventory().open_tasks().count());
     }
     expect(
         max_open_tasks == 3,
@@ -671,7 +671,7 @@ impl Fixture {
         self.set_failover_mode(FailoverMode::Automatic, None)?;
         self.plain.connect_phones()?;
         let pbx = self.pbx;
-        self.until(|plain| plain.state().is_gateway_fence_armed(pbx))
+        self.until(|plain| plain.state().failover().is_gateway_fence_armed(pbx))
     }
 
     /// Advances time by `seconds`, and checks that the server stays on the network at `HOME`
@@ -703,7 +703,7 @@ fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(
         fixture
             .plain
             .state()
-            .tasks()
+            .inventory().tasks()
             .all(|task| !task.is_failover()),
         "no failover has begun",
     )
@@ -744,7 +744,7 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> CheckResult 
     let has_begun = |plain: &PlainCluster| {
         plain
             .state()
-            .open_tasks()
+            .inventory().open_tasks()
             .any(|task| task.server() == Some(pbx) && task.is_failover())
     };
     for _ in 0..30 {

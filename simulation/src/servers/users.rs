@@ -99,7 +99,7 @@ pub(super) fn random_defaults(prng: &mut Prng, state: &Compute) -> DefaultsChang
     ];
     let datasets = Vec::from_iter(
         state
-            .datasets()
+            .copies().datasets()
             .map(|dataset| BackupTarget::Dataset(dataset.name.clone()))
             .chain([BackupTarget::Off]),
     );
@@ -120,7 +120,7 @@ pub(super) fn random_defaults(prng: &mut Prng, state: &Compute) -> DefaultsChang
 
 /// A random per-server safety setting.
 pub(super) fn random_safety_option(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
-    let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.servers()))?.id]);
+    let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.inventory().servers()))?.id]);
     let options = [
         ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
         ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
@@ -181,9 +181,9 @@ pub(super) fn next_protection_command(
 ) -> Option<ComputeCommand> {
     let schedule_name = format!("to-{host}");
     match (
-        state.networks().next(),
-        state.servers().next(),
-        state.plan(&schedule_name),
+        state.networks().all().next(),
+        state.inventory().servers().next(),
+        state.copies().plan(&schedule_name),
     ) {
         (None, ..) => add_network_command(),
         (_, None, _) => Some(ComputeCommand::Create {
@@ -209,10 +209,10 @@ pub(super) fn rescue(
     state: &Compute,
     is_away: impl Fn(HostId) -> bool,
 ) -> Option<ComputeCommand> {
-    let mut lost = state.servers().filter(|server| is_away(server.place.host));
+    let mut lost = state.inventory().servers().filter(|server| is_away(server.place.host));
     let point = lost.find_map(|server| {
         state
-            .replicas(server)
+            .inventory().replicas(server)
             .rfind(|point| !is_away(point.place.host))
     })?;
     let server = point.server;
@@ -234,10 +234,10 @@ pub(super) fn random_command(
     hosts: &[HostId],
 ) -> Option<ComputeCommand> {
     let host = *prng.pick(hosts)?;
-    let servers: Vec<_> = state.servers().collect();
-    let plans: Vec<_> = state.plans().collect();
+    let servers: Vec<_> = state.inventory().servers().collect();
+    let plans: Vec<_> = state.copies().plans().collect();
     let has_room = servers.len() < MAX_SERVERS;
-    if state.networks().next().is_none() {
+    if state.networks().all().next().is_none() {
         return add_network_command();
     }
     if servers.is_empty() || (has_room && prng.chance_per_mille(50)) {
@@ -271,11 +271,11 @@ pub(super) fn random_command(
     }
     let plan = prng.pick(&plans)?.schedule.name.clone();
     let point = prng
-        .pick(&state.points().collect::<Vec<_>>())
+        .pick(&state.inventory().points().collect::<Vec<_>>())
         .map(|point| point.id);
     Some(match prng.below(46) {
         0..=6 => ComputeCommand::Run(plan),
-        7..=8 if state.dataset(DATASET).is_none() => ComputeCommand::AddDataset(Dataset {
+        7..=8 if state.copies().dataset(DATASET).is_none() => ComputeCommand::AddDataset(Dataset {
             tests_each_backup: prng.chance_per_mille(500),
             ..dataset(host)
         }),
@@ -290,14 +290,14 @@ pub(super) fn random_command(
             name: Some(random_name(prng)),
             nic: Some(random_nic(prng)),
         },
-        13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_tasks().collect::<Vec<_>>())?.id),
+        13..=14 => ComputeCommand::Cancel(prng.pick(&state.inventory().open_tasks().collect::<Vec<_>>())?.id),
         15 => replication(
-            state.plan(&plan)?.schedule.clone(),
+            state.copies().plan(&plan)?.schedule.clone(),
             false,
             random_failover_mode(prng),
             None,
         ),
-        16..=17 if state.is_draining(host) => ComputeCommand::Undrain {
+        16..=17 if state.inventory().is_draining(host) => ComputeCommand::Undrain {
             host,
             idle_seconds: 20,
         },
@@ -328,7 +328,7 @@ fn command_for_server(
     host: HostId,
 ) -> Option<ComputeCommand> {
     let replica = prng
-        .pick(&state.replicas(server).collect::<Vec<_>>())
+        .pick(&state.inventory().replicas(server).collect::<Vec<_>>())
         .map(|point| (point.place.host, point.id));
     Some(match prng.below(24) {
         0..=2 => ComputeCommand::Start(server.id),
@@ -337,7 +337,7 @@ fn command_for_server(
             grace_seconds: None,
         },
         4 => ComputeCommand::Delete(server.id),
-        5..=6 if state.servers().count() < MAX_SERVERS => ComputeCommand::Clone(NewClone {
+        5..=6 if state.inventory().servers().count() < MAX_SERVERS => ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original: server.id,
             name: random_name(prng),
@@ -391,7 +391,7 @@ fn command_for_server(
             server: server.id,
             label: random_name(prng),
         },
-        15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(server.id))?.id),
+        15..=16 => ComputeCommand::Rollback(prng.pick(state.inventory().points_of(server.id))?.id),
         _ => {
             let (to, point) = replica?;
             let point = prng.chance_per_mille(300).then_some(point);
@@ -410,7 +410,7 @@ fn command_for_server(
 fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<ComputeCommand> {
     let name = "wan".to_owned();
     let bridge = "br1".to_owned();
-    if state.network(&name).is_none() {
+    if state.networks().network(&name).is_none() {
         let range = "2001:db8::/125".parse().ok()?;
         let gateway = "2001:db8::1".parse().ok()?;
         let network = ServerNetwork {
@@ -418,7 +418,7 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
             range,
             gateway,
             bridge,
-            ..state.network("lan")?.clone()
+            ..state.networks().network("lan")?.clone()
         };
         return Some(ComputeCommand::add_plain_network(network));
     }

@@ -128,7 +128,7 @@ impl ComputeView<'_> {
             // A new leader counts from its election, and the target from the start of this step.
             None => {
                 let step_started_at = task.done.last().map_or(task.started_at, |done| done.at);
-                step_started_at.after(takeover_wait(self.compute, server))
+                step_started_at.after(takeover_wait(self.compute.failover(), server))
             }
         };
         let seconds = latest_end.since(self.now).as_secs().max(1);

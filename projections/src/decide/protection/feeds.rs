@@ -9,13 +9,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::decide::Rejection;
 use crate::feeds::provider;
-use crate::limits::MAX_FEED_NAME;
+use crate::limits::{MAX_FEEDS, MAX_FEED_NAME};
 use crate::url::{UrlError, WebUrl};
 use super::settings::check_range;
 
-/// The maximum number of feeds: each may take some megabytes on every host, and administrators
-/// cannot watch more.
-pub const MAX_FEEDS: usize = 16;
+
+
+
+
+
+
+
+
+
+
+
+
 /// Minimum time for which a file is valid; a shorter one would end before the next fetch.
 pub const MIN_FEED_SECONDS: u64 = 60;
 /// The maximum validity of a file: a month. Addresses have other owners by then.

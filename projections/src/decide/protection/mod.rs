@@ -41,7 +41,8 @@ pub use self::escalation::{
     JITTER_PERMILLE, MAX_EXTENSION, PORT_BLOCK_SECONDS, SOFT_BLOCK_SECONDS,
 };
 pub use crate::limits::MAX_FEED_NAME;
-pub use self::feeds::{Feed, FeedFile, Feeds, MAX_FEEDS, MAX_FEED_SECONDS, MIN_FEED_SECONDS, SITE_FEED_SCHEME, USUAL_FEED_SECONDS};
+pub use crate::limits::MAX_FEEDS;
+pub use self::feeds::{Feed, FeedFile, Feeds, MAX_FEED_SECONDS, MIN_FEED_SECONDS, SITE_FEED_SCHEME, USUAL_FEED_SECONDS};
 pub use self::known_sources::{
     KnownSourceRemoval, KnownSourceState, KnownSources, MAX_KNOWN_SOURCE_PAIRS,
     MAX_KNOWN_SOURCE_REMOVALS, MAX_PARTNERS, MAX_SPARED, PARTNER_LASTS, REMOVAL_LASTS,

@@ -13,7 +13,7 @@ use log_format::ids::Level;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::feeds::MAX_FEEDS;
+use crate::limits::MAX_FEEDS;
 use crate::decide::{Refused, Rejection};
 use crate::url::WebUrl;
 

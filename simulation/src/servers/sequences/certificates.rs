@@ -55,7 +55,7 @@ impl World {
         let mut seen = BTreeSet::new();
         let duplicate = self
             .state(side)
-            .certificates()
+            .networks().certificates()
             .flat_map(|certificate| certificate.names)
             .find(|name| !seen.insert(*name));
         if let Some(name) = duplicate {

@@ -443,8 +443,8 @@ impl Cluster {
     pub(super) fn is_routed(&self, address: IpAddr) -> bool {
         let Some(routing) = self
             .state()
-            .network_with(address)
-            .map(|network| self.state().routing_of(network))
+            .networks().network_with(address)
+            .map(|network| self.state().networks().routing_of(network))
         else {
             return true;
         };
@@ -462,11 +462,11 @@ impl Cluster {
         let is_unreported = |server: &&Server| {
             self.site.phones.speaks_sip
                 && self.is_following_leader(server.place.host)
-                && self.state().sip_port(server.id).is_none()
+                && self.state().inventory().sip_port(server.id).is_none()
         };
         for (host, id) in Vec::from_iter(
             self.state()
-                .servers()
+                .inventory().servers()
                 .filter(is_unreported)
                 .map(|server| (server.place.host, server.id)),
         ) {
@@ -492,7 +492,7 @@ impl Cluster {
             };
             let reported_faults = self
                 .state()
-                .faults_of(host)
+                .inventory().faults_of(host)
                 .map(|(fault, _)| fault)
                 .filter(|fault| **fault != HostFault::Stalled);
             let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
@@ -501,9 +501,9 @@ impl Cluster {
                 .filter(|fault| !is_uplink(fault));
             let reports = other_faults.filter_map(|fault| {
                 self.state()
-                    .fault_report(host, fault.clone(), broken.contains(fault))
+                    .inventory().fault_report(host, fault.clone(), broken.contains(fault))
             });
-            let uplinks = self.state().networks().filter_map(|network| {
+            let uplinks = self.state().networks().all().filter_map(|network| {
                 let lacks_carrier = broken.contains(&HostFault::Uplink(network.name.clone()));
                 let verdict = self
                     .site
@@ -511,7 +511,7 @@ impl Cluster {
                     .get(&host)
                     .and_then(|shell| shell.probe_verdict(&network.name));
                 self.state()
-                    .uplink_report(host, network, Some(lacks_carrier), verdict)
+                    .networks().uplink_report(host, network, Some(lacks_carrier), verdict)
             });
             for report in Vec::from_iter(uplinks.chain(reports)) {
                 self.report_from(host, report);
@@ -559,7 +559,7 @@ impl Cluster {
                 Some(_) | None => None,
             });
         }
-        lapses.record_lease_policies(self.model.compute(), now);
+        lapses.record_lease_policies(self.model.compute().failover(), now);
         let leader = Leader {
             host: HostId::new(0),
             since: *since,
@@ -568,8 +568,8 @@ impl Cluster {
         };
         self.stalls.record_progress(pings.into_iter(), now);
         let due = [
-            lapses.due_reports(self.model.compute(), leader),
-            self.stalls.due(self.model.compute(), *since, now),
+            lapses.due_reports(self.model.compute().failover(), leader),
+            self.stalls.due(self.model.compute().failover(), *since, now),
         ]
         .concat();
         let reports = due
@@ -579,11 +579,11 @@ impl Cluster {
             self.decide_as_leader(body);
         }
         for _ in 0..MAX_DECISIONS {
-            let revision = self.state().revision();
-            if now.subsec_millis() == 0 && self.state().may_be_due(START.after(now)) {
+            let revision = self.state().inventory().revision();
+            if now.subsec_millis() == 0 && self.state().tasks().may_be_due(START.after(now)) {
                 self.decide_as_leader(CommandBody::compute(ComputeCommand::Report(Report::Due)));
             }
-            if revision == self.state().revision() {
+            if revision == self.state().inventory().revision() {
                 break;
             }
         }

@@ -37,7 +37,7 @@ impl World {
         let schedules = self
             .source
             .state()
-            .plans()
+            .copies().plans()
             .map(|plan| &plan.schedule)
             .filter(|schedule| is_suitable(&schedule.destination));
         choice
@@ -84,7 +84,7 @@ impl World {
 
     pub(super) fn back_up(&mut self, choice: &mut Choice) -> Option<()> {
         let dataset = choice
-            .pick_by_key(self.source.state().datasets(), |dataset| {
+            .pick_by_key(self.source.state().copies().datasets(), |dataset| {
                 dataset.name.clone()
             })?
             .name
@@ -150,7 +150,7 @@ impl World {
         let names = self
             .source
             .state()
-            .plans()
+            .copies().plans()
             .map(|plan| plan.schedule.name.clone());
         for name in
             Vec::from_iter(names.filter(|name| only.as_ref().is_none_or(|only| only == name)))
@@ -228,7 +228,7 @@ impl World {
             keeps_state: false,
         };
         let host = dataset.place.host;
-        let (verb, command) = match self.source.state().repository(REPOSITORY) {
+        let (verb, command) = match self.source.state().copies().repository(REPOSITORY) {
             Some(_) => (
                 "set",
                 RemoteCommand::ChangeRepository {
@@ -250,8 +250,8 @@ impl World {
     }
 
     pub(super) fn protect_repository(&mut self, _: &mut Choice) -> Option<()> {
-        let dataset = self.source.state().dataset(REPOSITORY)?.clone();
-        let state = self.source.state().repository(REPOSITORY)?;
+        let dataset = self.source.state().copies().dataset(REPOSITORY)?.clone();
+        let state = self.source.state().copies().repository(REPOSITORY)?;
         let repository = state.repository.clone();
         let never_deletes = !state.never_deletes;
         let command = RemoteCommand::DefineRepository {
@@ -280,7 +280,7 @@ impl World {
 
     pub(super) fn remove_dataset(&mut self, choice: &mut Choice) -> Option<()> {
         let name = choice
-            .pick_by_key(self.source.state().datasets(), |dataset| {
+            .pick_by_key(self.source.state().copies().datasets(), |dataset| {
                 dataset.name.clone()
             })?
             .name
@@ -324,19 +324,19 @@ impl World {
     fn takeover_candidates(&self) -> Vec<(String, ServerId)> {
         let state = self.site.state();
         let waiting = state
-            .servers_of_source(SOURCE)
-            .filter(|(id, _)| state.server(*id).is_none());
+            .sites().servers_of_source(SOURCE)
+            .filter(|(id, _)| state.inventory().server(*id).is_none());
         let mut newest =
-            Vec::from_iter(waiting.filter_map(|(id, _)| state.points_from_site(id).next_back()));
+            Vec::from_iter(waiting.filter_map(|(id, _)| state.sites().points_from_site(id).next_back()));
         newest.sort_by_key(|point| {
             (
-                state.spec_at_source(point).name,
+                state.failover().spec_at_source(point).name,
                 std::cmp::Reverse(point.taken_at),
             )
         });
         newest
             .into_iter()
-            .map(|point| (state.spec_at_source(point).name, point.server))
+            .map(|point| (state.failover().spec_at_source(point).name, point.server))
             .collect()
     }
 
@@ -352,7 +352,7 @@ impl World {
         }
         candidates.retain(|(_, id)| messages::is_in_takeover_of_all(self.site.state(), *id));
         candidates.dedup_by_key(|(name, _)| name.clone());
-        let servers_before = Vec::from_iter(self.site.state().servers().map(|server| server.id));
+        let servers_before = Vec::from_iter(self.site.state().inventory().servers().map(|server| server.id));
         for (name, id) in candidates {
             if self
                 .take_over_at_site(&format!("--all: {name}"), id, None)
@@ -370,7 +370,7 @@ impl World {
         let oldest = self
             .site
             .state()
-            .points_from_site(id)
+            .sites().points_from_site(id)
             .next()
             .map(|point| point.id);
         let point = if oldest.is_some() && choice.chance_per_mille(300) {
@@ -399,15 +399,15 @@ impl World {
     }
 
     pub(super) fn fail_back(&mut self, choice: &mut Choice) -> Option<()> {
-        self.site.state().servers_taken_over_from(SOURCE).next()?;
+        self.site.state().failover().servers_taken_over_from(SOURCE).next()?;
         if !self.source.has_leader() {
             self.bring_back_majority(choice);
         }
         self.poll_site();
         let state = self.source.state();
         let taken_over = state
-            .servers()
-            .filter(|server| state.taken_over_by(server.id).is_some());
+            .inventory().servers()
+            .filter(|server| state.sites().taken_over_by(server.id).is_some());
         let mut taken_over =
             Vec::from_iter(taken_over.map(|server| (server.profile.name.clone(), server.id)));
         taken_over.sort();
@@ -467,7 +467,7 @@ impl World {
     }
 
     pub(super) fn end_pairing_at_source(&mut self) -> Result<(), String> {
-        if self.source.state().plan("geo").is_some() {
+        if self.source.state().copies().plan("geo").is_some() {
             self.submit_compute(
                 Side::Source,
                 "job remove geo",

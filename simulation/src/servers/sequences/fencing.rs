@@ -28,7 +28,7 @@ impl World {
 
     /// Makes the network a switch with a router, which the administrator manages.
     pub(super) fn connect_phones(&mut self, _: &mut Choice) -> Option<()> {
-        let lan = self.source.state().network("lan")?.clone();
+        let lan = self.source.state().networks().network("lan")?.clone();
         self.source.report_from(
             *self.source.members().first()?,
             Report::Bridges(vec![(lan, BridgeState::Other)]),
@@ -41,8 +41,8 @@ impl World {
     pub(super) fn set_fence(&mut self, choice: &mut Choice) -> Option<()> {
         self.source
             .state()
-            .network("lan")
-            .filter(|lan| self.source.state().is_probed(lan))?;
+            .networks().network("lan")
+            .filter(|lan| self.source.state().networks().is_probed(lan))?;
         let fence = if choice.chance_per_mille(650) {
             NetworkFence::Gateway
         } else {
@@ -127,8 +127,8 @@ impl World {
     pub(super) fn drop_probes(&mut self, choice: &mut Choice) -> Option<()> {
         self.source
             .state()
-            .network("lan")
-            .filter(|lan| self.source.state().is_probed(lan))?;
+            .networks().network("lan")
+            .filter(|lan| self.source.state().networks().is_probed(lan))?;
         let hosts = if choice.chance_per_mille(400) {
             self.source.members()
         } else {
@@ -165,14 +165,14 @@ impl World {
         fault: PathFault,
         description: &str,
     ) -> Option<()> {
-        let lan = self.source.state().network("lan")?;
+        let lan = self.source.state().networks().network("lan")?;
         let host = if fault == PathFault::Filtered {
             choice.host(self, |_| true)
         } else {
             self.pick_host_with_servers(choice)
         };
         let host = host?;
-        if !self.source.state().is_probed(lan) || self.source.members().len() <= 1 {
+        if !self.source.state().networks().is_probed(lan) || self.source.members().len() <= 1 {
             return None;
         }
         self.record_fault(&format!("h{host} {description}"));
@@ -204,8 +204,8 @@ impl World {
     pub(super) fn restart_router(&mut self, choice: &mut Choice) -> Option<()> {
         self.source
             .state()
-            .network("lan")
-            .filter(|lan| self.source.state().is_probed(lan))?;
+            .networks().network("lan")
+            .filter(|lan| self.source.state().networks().is_probed(lan))?;
         let seconds = 2 + choice.prng.below(24);
         self.record_fault(&format!("the router restarts for {seconds} s"));
         self.source.site.phones.router_back_at = self.now + Duration::from_secs(seconds);

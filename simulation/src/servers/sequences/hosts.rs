@@ -64,7 +64,7 @@ impl World {
         choice.host(self, |host| {
             self.source
                 .state()
-                .servers()
+                .inventory().servers()
                 .any(|server| server.place.host == host)
         })
     }
@@ -124,7 +124,7 @@ impl World {
     /// Breaks a host's uplink. Sometimes the switch fails instead, which breaks the uplinks of all
     /// hosts.
     pub(super) fn pull_uplink(&mut self, choice: &mut Choice) -> Option<()> {
-        let network = self.source.state().networks().next()?.name.clone();
+        let network = self.source.state().networks().all().next()?.name.clone();
         let hosts = if choice.chance_per_mille(200) {
             self.source.members()
         } else {
@@ -235,7 +235,7 @@ impl World {
     }
 
     pub(super) fn undrain(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = choice.host(self, |host| self.source.state().is_draining(host))?;
+        let host = choice.host(self, |host| self.source.state().inventory().is_draining(host))?;
         self.submit_compute(
             Side::Source,
             &format!("host undrain h{host}"),
@@ -251,7 +251,7 @@ impl World {
         let host = choice.host(self, |host| {
             self.source
                 .state()
-                .servers()
+                .inventory().servers()
                 .all(|server| server.place.host != host)
         })?;
         self.remove_named_host(host)

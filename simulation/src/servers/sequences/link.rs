@@ -128,11 +128,11 @@ impl World {
 
     /// Whether both clusters have the pairing.
     pub(super) fn is_paired(&self) -> bool {
-        self.source.state().site(SITE).is_some()
+        self.source.state().sites().site(SITE).is_some()
             && self
                 .site
                 .state()
-                .site(SOURCE)
+                .sites().site(SOURCE)
                 .is_some_and(|state| state.site.pin.is_some())
     }
 
@@ -162,7 +162,7 @@ impl World {
             let taken = if self.reaches_site(host) {
                 self.site
                     .state()
-                    .servers_taken_over_from(SOURCE)
+                    .failover().servers_taken_over_from(SOURCE)
                     .map(|server| counterpart_id(server.id))
                     .collect()
             } else {
@@ -192,7 +192,7 @@ impl World {
         if !self.source.has_leader() {
             // A new leader has decided on its first runs before the site answers it.
             self.link.poll_times.1 = self.now + POLL_INTERVAL / 2;
-        } else if self.link.poll_times.1 <= self.now && self.source.state().site(SITE).is_some() {
+        } else if self.link.poll_times.1 <= self.now && self.source.state().sites().site(SITE).is_some() {
             self.link.poll_times.1 = self.now + POLL_INTERVAL;
             if self.link.up_since.is_some() {
                 self.report_to_site(None);
@@ -205,8 +205,8 @@ impl World {
     /// Reports the failbacks to the site, and records which servers it runs. Returns whether it
     /// answers.
     pub(super) fn poll_site(&mut self) -> bool {
-        let open = self.source.state().failbacks_from(SITE);
-        let returned = self.source.state().returned_from(SITE);
+        let open = self.source.state().failover().failbacks_from(SITE);
+        let returned = self.source.state().sites().returned_from(SITE);
         let is_up = self.link.up_since.is_some() && self.site.has_leader() && self.is_paired();
         let open = Vec::from_iter(open.into_iter().map(counterpart_id));
         let done = Vec::from_iter(
@@ -228,7 +228,7 @@ impl World {
         let taken = self
             .site
             .state()
-            .servers_taken_over_from(SOURCE)
+            .failover().servers_taken_over_from(SOURCE)
             .map(|server| counterpart_id(server.id))
             .collect();
         let taken_over = is_up
@@ -345,7 +345,7 @@ impl World {
         keep: u16,
     ) -> Result<Output, Problem> {
         let missing = || problem(ProblemCode::Missing);
-        if !self.source.state_at(host).returned_from(SITE).is_empty() {
+        if !self.source.state_at(host).sites().returned_from(SITE).is_empty() {
             self.poll_site();
         }
         if self.source.is_following_leader(host) {
@@ -374,7 +374,7 @@ impl World {
         let source_server = self
             .site
             .state()
-            .source_server(copy.server)
+            .sites().source_server(copy.server)
             .cloned()
             .ok_or_else(missing)?;
         if let Some((point, place)) = source_server
@@ -420,8 +420,8 @@ impl World {
             .map_err(refused)?;
         let state = self.site.state();
         let snapshot = state
-            .server(server)
-            .and_then(|known| state.point(server, point, &known.place));
+            .inventory().server(server)
+            .and_then(|known| state.inventory().point(server, point, &known.place));
         let Some(data) = snapshot.and_then(|snapshot| self.point_contents(Side::Site, snapshot))
         else {
             return Ok(None);

@@ -22,13 +22,13 @@ impl World {
         let state = self.source.state();
         let accounts = self.source.model.accounts();
         let servers = state
-            .servers_sent_to(SITE)
+            .sites().servers_sent_to(SITE)
             .iter()
             .filter(|id| only.is_none_or(|only| only == **id));
         let reports = servers
-            .map(|id| state.report_for_sites(accounts, *id))
+            .map(|id| state.sites().report_for_sites(accounts, *id))
             .collect();
-        for part in self.site.state().unrecorded_from_source(SOURCE, reports) {
+        for part in self.site.state().sites().unrecorded_from_source(SOURCE, reports) {
             drop(
                 self.site
                     .submit_remote_report(RemoteReport::ServersReported {
@@ -43,7 +43,7 @@ impl World {
         let news = self
             .source
             .state()
-            .unrecorded_from_site(SITE, &self.site.state().power_for_source(SOURCE));
+            .sites().unrecorded_from_site(SITE, &self.site.state().sites().power_for_source(SOURCE));
         if !news.is_empty() {
             drop(self.source.submit_remote_report(RemoteReport::PowerAtSite {
                 site: SITE.to_owned(),
@@ -55,12 +55,12 @@ impl World {
 
 /// Whether an alert names a point as data left behind.
 pub(super) fn is_announced(state: &Compute, point: &RecoveryPoint) -> bool {
-    state.is_unexamined(point)
+    state.copies().is_unexamined(point)
 }
 
 /// Whether `site takeover --all` starts a server.
 pub(super) fn is_in_takeover_of_all(state: &Compute, id: ServerId) -> bool {
-    state.reason_to_leave_out(id).is_none()
+    state.sites().reason_to_leave_out(id).is_none()
 }
 
 /// The losses that the confirmation prompt names before a host is removed.
@@ -73,7 +73,7 @@ pub(super) struct RemovalPrompt {
 }
 
 pub(super) fn removal_prompt(state: &Compute, host: HostId) -> RemovalPrompt {
-    let ties = state.ties_of(host);
+    let ties = state.failover().ties_of(host);
     let datasets = ties.datasets.iter().map(|dataset| &dataset.name);
     let schedules = ties
         .schedules

@@ -42,7 +42,7 @@ impl World {
     }
 
     fn remove_lan(&mut self, side: Side) -> Option<ServerNetwork> {
-        let lan = self.state(side).network("lan")?.clone();
+        let lan = self.state(side).networks().network("lan")?.clone();
         self.submit_compute(
             side,
             "network remove lan",
@@ -89,8 +89,8 @@ impl World {
         let state = self.source.state();
         let on_move = random_hook(choice);
         let name = state
-            .networks()
-            .find(|network| state.routing_of(network).is_routed)?
+            .networks().all()
+            .find(|network| state.networks().routing_of(network).is_routed)?
             .name
             .clone();
         let line = format!(
@@ -107,9 +107,9 @@ impl World {
     }
 
     pub(super) fn forward(&mut self, choice: &mut Choice) -> Option<()> {
-        self.source.state().network_with(PUBLIC_ADDRESS)?;
+        self.source.state().networks().network_with(PUBLIC_ADDRESS)?;
         let server = choice.server(self, Side::Source, |server| {
-            self.source.state().forwards_of(server.id).is_none()
+            self.source.state().networks().forwards_of(server.id).is_none()
         })?;
         let ports = PortRange::single(5_060 + u16::from(choice.prng.bytes::<1>()[0] % 16));
         let forward = Forward {
@@ -187,7 +187,7 @@ impl World {
 
     pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
         let (server, forwarded) = choice
-            .pick_by_key(self.source.state().forwards(), |(server, _)| {
+            .pick_by_key(self.source.state().inventory().forwards(), |(server, _)| {
                 server.profile.name.clone()
             })?;
         let forward = *forwarded.outside.forwards.first()?;

@@ -31,7 +31,7 @@ impl World {
         let mut wanted = Vec::from_iter(
             self.source
                 .state()
-                .servers()
+                .inventory().servers()
                 .filter(|server| self.should_run(server))
                 .map(|server| server.id),
         );
@@ -63,7 +63,7 @@ impl World {
     fn should_run(&self, server: &Server) -> bool {
         let at_source = (Side::Source, server.id);
         let at_site = (Side::Site, counterpart_id(server.id));
-        let desired_power = if self.source.state().taken_over_by(server.id).is_some() {
+        let desired_power = if self.source.state().sites().taken_over_by(server.id).is_some() {
             self.desired_power_of(at_site)
         } else {
             self.desired_power_of(at_source)
@@ -84,15 +84,15 @@ impl World {
     /// `None`: no copy of it is left.
     fn follow_advice(&mut self, id: ServerId) -> Option<ServerId> {
         let state = self.source.state();
-        let Some(server) = state.server(id).cloned() else {
+        let Some(server) = state.inventory().server(id).cloned() else {
             return self.restore_deleted(id);
         };
-        if state.taken_over_by(id).is_some() {
+        if state.sites().taken_over_by(id).is_some() {
             self.bring_back_from_site(&server);
         } else if self.source.is_following_leader(server.place.host) {
             self.start_at_source(&server)?;
         } else if let Some((to, point)) = state
-            .best_recovery(&server)
+            .failover().best_recovery(&server)
             .map(|at| (at.host, at.point.map(|point| point.id)))
         {
             if self
@@ -108,14 +108,14 @@ impl World {
                 && self
                     .site
                     .state()
-                    .servers_of_source(SOURCE)
+                    .sites().servers_of_source(SOURCE)
                     .any(|(server_id, _)| server_id == counterpart_id(id));
             if !is_known_at_site {
                 return None;
             }
             self.site
                 .state()
-                .points_from_site(counterpart_id(id))
+                .sites().points_from_site(counterpart_id(id))
                 .next()?;
             self.take_over_at_site(&server.profile.name, counterpart_id(id), None);
         }
@@ -150,12 +150,12 @@ impl World {
         if self.volume_contents(key, server.place.host).is_none() {
             let is_usable = |point: &&RecoveryPoint| {
                 self.source.is_following_leader(point.place.host)
-                    && self.source.state().repository_of(point).is_none()
+                    && self.source.state().copies().repository_of(point).is_none()
             };
             let point = self
                 .source
                 .state()
-                .points_of(server.id)
+                .inventory().points_of(server.id)
                 .iter()
                 .rfind(is_usable)?
                 .id;
@@ -185,7 +185,7 @@ impl World {
         };
         self.source
             .state()
-            .points_of(id)
+            .inventory().points_of(id)
             .iter()
             .rfind(is_usable)
             .cloned()
@@ -194,7 +194,7 @@ impl World {
     fn restore_deleted(&mut self, id: ServerId) -> Option<ServerId> {
         let point = self.newest_backup(id)?;
         for host in self.source.members() {
-            if self.source.state().is_draining(host) {
+            if self.source.state().inventory().is_draining(host) {
                 drop(self.submit_compute(
                     Side::Source,
                     &format!("host undrain h{host}"),
@@ -211,7 +211,7 @@ impl World {
         let first_network = if has_address {
             None
         } else {
-            self.source.state().networks().next()
+            self.source.state().networks().all().next()
         };
         let nic = NicRequest {
             network: first_network.map(|network| network.name.clone()),

@@ -37,7 +37,7 @@ impl World {
             .filter(|engine| engine.borrowed.is_empty())?;
         self.set_power(Side::Source, former, Power::Off);
         self.come_to_rest();
-        let has_ceph = self.source.state().is_shared(&PoolRef {
+        let has_ceph = self.source.state().inventory().is_shared(&PoolRef {
             host: former,
             pool: SHARED.to_owned(),
         });
@@ -86,7 +86,7 @@ impl World {
 
     /// A new member's pool may be mounted without `storage adopt`, which would report its volumes.
     fn adopt_pool(&mut self, host: HostId, is_new_member: bool, choice: &mut Choice) -> Option<()> {
-        let known = Vec::from_iter(self.source.state().servers().map(|server| server.id));
+        let known = Vec::from_iter(self.source.state().inventory().servers().map(|server| server.id));
         let engine = self.source.engine(host)?;
         engine.is_unmounted = false;
         if is_new_member {
@@ -129,7 +129,7 @@ impl World {
             .host(self, |_| true)
             .filter(|host| self.source.is_following_leader(*host))?;
         let old = *self.source.views.hosts.get(host)?.addresses.first()?;
-        let may_forward = |server: &_| self.source.state().inside_address(server).is_some();
+        let may_forward = |server: &_| self.source.state().networks().inside_address(server).is_some();
         if let Some(server) = choice
             .server(self, Side::Source, may_forward)
             .filter(may_forward)
@@ -190,14 +190,14 @@ impl World {
 
     /// Undeletes a server. If none is deleted, a user first deletes one by mistake.
     pub(super) fn undelete(&mut self, choice: &mut Choice) -> Option<()> {
-        if self.source.state().kept_servers().next().is_none() {
+        if self.source.state().customers().kept_servers().next().is_none() {
             let server = choice.server(self, Side::Source, |_| true)?;
             self.delete_server((Side::Source, server.id)).ok()?;
             for _ in 0..8 + choice.prng.below(40) {
                 self.advance_one_step();
             }
         }
-        let kept = choice.pick_by_key(self.source.state().kept_servers(), |kept| {
+        let kept = choice.pick_by_key(self.source.state().customers().kept_servers(), |kept| {
             kept.server.profile.name.clone()
         })?;
         let id = kept.server.id;
@@ -205,7 +205,7 @@ impl World {
         let is_taken = self
             .source
             .state()
-            .server_named(&old_profile.name)
+            .inventory().server_named(&old_profile.name)
             .is_some();
         let free_name = self.free_name(Side::Source, choice);
         let is_renamed = free_name.is_some() && (is_taken || choice.chance_per_mille(200));
@@ -214,8 +214,8 @@ impl World {
         let point = self
             .source
             .state()
-            .kept_server(id)
-            .and_then(|kept| self.source.state().point_of_kept(kept))
+            .copies().kept_server(id)
+            .and_then(|kept| self.source.state().copies().point_of_kept(kept))
             .cloned();
         self.submit_compute(
             Side::Source,
@@ -227,7 +227,7 @@ impl World {
         )
         .ok()?;
         // A server that two clusters know comes back as a copy.
-        let restored_id = self.source.state().server_named(&name)?.id;
+        let restored_id = self.source.state().inventory().server_named(&name)?.id;
         if restored_id != id {
             self.set_desired_power((Side::Source, restored_id), super::rules::DesiredPower::On);
             self.record_and_check_copy(
@@ -242,7 +242,7 @@ impl World {
     }
 
     pub(super) fn purge(&mut self, choice: &mut Choice) -> Option<()> {
-        let kept = choice.pick_by_key(self.source.state().kept_servers(), |kept| {
+        let kept = choice.pick_by_key(self.source.state().customers().kept_servers(), |kept| {
             kept.server.profile.name.clone()
         });
         let server = kept
@@ -263,14 +263,14 @@ impl World {
 
     /// Undoes a customer's removal. If no customer is removed, a user first removes one.
     pub(super) fn undo_customer_removal(&mut self, choice: &mut Choice) -> Option<()> {
-        if self.source.state().kept_customers().next().is_none() {
+        if self.source.state().customers().kept_customers().next().is_none() {
             self.remove_customer(choice)?;
             self.come_to_rest();
         }
         let mut removed = self
             .source
             .state()
-            .kept_customers()
+            .customers().kept_customers()
             .filter(|customer| customer.stage == CustomerStage::Removed);
         let customer = removed.next_back()?.clone();
         let name = customer.name;

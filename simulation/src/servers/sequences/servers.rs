@@ -53,9 +53,9 @@ impl World {
     pub(super) fn free_name(&self, side: Side, choice: &mut Choice) -> Option<String> {
         let names = (0..9)
             .map(|number| format!("pbx{number}"))
-            .filter(|name| self.state(side).server_named(name).is_none());
+            .filter(|name| self.state(side).inventory().server_named(name).is_none());
         let name = choice.pick_by_key(names, String::clone)?;
-        (self.state(side).servers().count() < MAX_SERVERS).then_some(name)
+        (self.state(side).inventory().servers().count() < MAX_SERVERS).then_some(name)
     }
 
     /// Asks for a new server, and returns it.
@@ -67,7 +67,7 @@ impl World {
         command: ComputeCommand,
     ) -> Option<ServerKey> {
         self.submit_compute(side, line, command).ok()?;
-        let server = (side, self.state(side).server_named(name)?.id);
+        let server = (side, self.state(side).inventory().server_named(name)?.id);
         self.set_desired_power(server, DesiredPower::On);
         Some(server)
     }
@@ -100,7 +100,7 @@ impl World {
             host,
             pool: SHARED.to_owned(),
         };
-        let pool = (self.source.state().is_shared(&shared) && choice.chance_per_mille(750))
+        let pool = (self.source.state().inventory().is_shared(&shared) && choice.chance_per_mille(750))
             .then_some(shared.pool);
         let host = if choice.chance_per_mille(250) {
             None
@@ -169,9 +169,9 @@ impl World {
             Side::Source
         };
         let point = choice.point(self, side, |point| {
-            self.state(side).server(point.server).is_none()
+            self.state(side).inventory().server(point.server).is_none()
         })?;
-        let is_taken = self.state(side).server_named(&point.profile.name).is_some();
+        let is_taken = self.state(side).inventory().server_named(&point.profile.name).is_some();
         let name = self.free_name(side, choice).map(|free| {
             if is_taken {
                 free
@@ -208,7 +208,7 @@ impl World {
         self.record_and_check_copy(server, (side, point.server), &point.profile, with_trunks);
         let is_found = self
             .state(side)
-            .facts(point)
+            .copies().facts(point)
             .is_none_or(|facts| facts.is_found);
         self.note_inherited_grants(
             server,
@@ -467,7 +467,7 @@ impl World {
         .ok()?;
         // Stopping a server that something else has already stopped does not decide whether it
         // should run later.
-        let is_taken_over = self.state(side).takeover_of(&server).is_some();
+        let is_taken_over = self.state(side).failover().takeover_of(&server).is_some();
         if server.is_on || is_taken_over {
             self.set_desired_power((side, server.id), DesiredPower::Off);
         }
@@ -517,13 +517,13 @@ impl World {
         let action = *choice.prng.pick(BatchAction::ALL.split_last()?.1)?;
         let chosen_server = choice.server(self, side, |_| true)?;
         let state = self.state(side);
-        let servers = Vec::from_iter(state.servers().map(|server| server.id));
+        let servers = Vec::from_iter(state.inventory().servers().map(|server| server.id));
         // A batch cannot start the other servers, and stopping them does not decide whether they
         // should run later.
         let is_controllable = |id: &ServerId| {
             !self.is_suspended((side, *id))
                 && !self.is_deleted((side, *id))
-                && state.taken_over_by(*id).is_none()
+                && state.sites().taken_over_by(*id).is_none()
         };
         let controllable = Vec::from_iter(servers.iter().copied().filter(is_controllable));
         let order = BatchCommand::Order {
@@ -578,7 +578,7 @@ impl World {
         let servers = self
             .source
             .state()
-            .servers()
+            .inventory().servers()
             .map(|server| server.id)
             .collect();
         let words = Sealed {
@@ -608,7 +608,7 @@ impl World {
             let host = self
                 .source
                 .state()
-                .open_tasks()
+                .inventory().open_tasks()
                 .find(|task| task.may_have_updated())?
                 .at
                 .host;
@@ -679,7 +679,7 @@ impl World {
         let (to, point) = if server.place.pool == SHARED && choice.chance_per_mille(800) {
             (choice.host(self, |host| host != server.place.host)?, None)
         } else {
-            let mut points = self.source.state().replicas(&server);
+            let mut points = self.source.state().inventory().replicas(&server);
             let point = if choice.chance_per_mille(700) {
                 points.next_back()
             } else {
@@ -797,13 +797,13 @@ impl World {
     }
 
     pub(super) fn cancel(&mut self, choice: &mut Choice) -> Option<()> {
-        if self.source.state().open_tasks().next().is_none() {
+        if self.source.state().inventory().open_tasks().next().is_none() {
             self.move_server(choice);
             for _ in 0..choice.prng.below(24) {
                 self.advance_one_step();
             }
         }
-        let task = self.source.state().open_tasks().next_back()?;
+        let task = self.source.state().inventory().open_tasks().next_back()?;
         let line = format!("tasks cancel ({} at {:?})", task.work.name(), task.step());
         let id = task.id;
         self.submit_compute(Side::Source, &line, ComputeCommand::Cancel(id))
@@ -820,7 +820,7 @@ impl World {
             pool: None,
             offer: ImageOffer::All,
         };
-        let has_image = self.source.state().images().next().is_some();
+        let has_image = self.source.state().inventory().images().next().is_some();
         match has_image {
             true => self
                 .submit_compute(

@@ -399,7 +399,7 @@ impl Choice {
 
     /// Chooses a cluster: mostly the source, and sometimes the site if it has servers.
     pub(super) fn side(&mut self, world: &World) -> Side {
-        let has_servers = world.site.state().servers().next().is_some();
+        let has_servers = world.site.state().inventory().servers().next().is_some();
         if (self.chance_per_mille(300) || !world.source.has_leader()) && has_servers {
             Side::Site
         } else {
@@ -414,10 +414,10 @@ impl Choice {
         side: Side,
         suits: impl Fn(&Server) -> bool,
     ) -> Option<Server> {
-        let is_any = self.chance_per_mille(200) || !world.state(side).servers().any(&suits);
+        let is_any = self.chance_per_mille(200) || !world.state(side).inventory().servers().any(&suits);
         let all = world
             .state(side)
-            .servers()
+            .inventory().servers()
             .filter(|server| is_any || suits(server));
         self.pick_by_key(all, |server| server.profile.name.clone())
             .cloned()
@@ -435,17 +435,17 @@ impl Choice {
         side: Side,
         suits: impl Fn(&RecoveryPoint) -> bool,
     ) -> Option<RecoveryPoint> {
-        let is_any = self.chance_per_mille(200) || !world.state(side).points().any(&suits);
+        let is_any = self.chance_per_mille(200) || !world.state(side).inventory().points().any(&suits);
         let all = world
             .state(side)
-            .points()
+            .inventory().points()
             .filter(|point| is_any || suits(point));
         let example = self.pick_by_key(all, |point| {
             (point.profile.name.clone(), point.purpose.name())
         })?;
         let mut same_purpose = world
             .state(side)
-            .points_of(example.server)
+            .inventory().points_of(example.server)
             .iter()
             .filter(|point| point.purpose == example.purpose);
         if self.chance_per_mille(700) {

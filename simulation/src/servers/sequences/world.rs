@@ -122,7 +122,7 @@ impl World {
 
     pub(super) fn server(&self, key: ServerKey) -> Option<&Server> {
         let (side, id) = key;
-        self.state(side).server(id)
+        self.state(side).inventory().server(id)
     }
 
     pub(super) fn name(&self, server: ServerKey) -> String {
@@ -156,7 +156,7 @@ impl World {
 
     /// What a recovery point in the log holds.
     pub(super) fn point_contents(&self, side: Side, point: &RecoveryPoint) -> Option<Write> {
-        if self.state(side).repository_of(point).is_some() {
+        if self.state(side).copies().repository_of(point).is_some() {
             return self.repository.get(&point.id).copied();
         }
         self.store(side, point.place.host, &point.place.pool)?
@@ -239,8 +239,8 @@ impl World {
             let state = self.source.state();
             let clock = self.source.clock().before(AFTERMATH);
             let is_awaited = state
-                .engine_hosts()
-                .any(|host| Some(clock) < state.cold_start_wait_until(host));
+                .inventory().engine_hosts()
+                .any(|host| Some(clock) < state.inventory().cold_start_wait_until(host));
             if self.last_entry_at.max(began) + QUIET_PERIOD <= self.now
                 && self.last_fault_at + AFTERMATH <= self.now
                 && !is_awaited

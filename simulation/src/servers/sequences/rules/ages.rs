@@ -19,9 +19,9 @@ impl World {
     fn count_hosts_with_points(&self, id: ServerId) -> usize {
         let state = self.source.state();
         let points = state
-            .server(id)
+            .inventory().server(id)
             .into_iter()
-            .flat_map(|server| state.recoveries(server));
+            .flat_map(|server| state.inventory().recoveries(server));
         BTreeSet::from_iter(points.map(|at| at.host)).len()
     }
 
@@ -33,7 +33,7 @@ impl World {
         exemption: Exemption,
     ) {
         for (id, (_, move_exemption)) in &mut self.judge.moves {
-            if only.is_none() || only == self.source.state().task(*id).and_then(Task::server) {
+            if only.is_none() || only == self.source.state().inventory().task(*id).and_then(Task::server) {
                 move_exemption.get_or_insert(exemption);
             }
         }
@@ -59,19 +59,19 @@ impl World {
 
     pub(super) fn check_age_at_start(&mut self, task: &Task, id: ServerId) {
         let state = self.source.state();
-        if let Some((plan, _)) = task.run().and_then(|run| state.run(run)) {
+        if let Some((plan, _)) = task.run().and_then(|run| state.copies().run(run)) {
             self.judge.replaced_data.entry(id).and_modify(|(_, tried)| {
                 tried.insert(plan.schedule.name.clone());
             });
         } else if let TaskKind::Move { .. } = task.work {
             // The recovery points of a server whose copies a user has just switched off are about
             // to be removed.
-            let is_copied = state.server(id).is_some_and(|server| {
+            let is_copied = state.inventory().server(id).is_some_and(|server| {
                 state
-                    .plans()
+                    .copies().plans()
                     .any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
             });
-            let is_leaving = state.is_shared(&task.at) && !task.keeps_volume();
+            let is_leaving = state.inventory().is_shared(&task.at) && !task.keeps_volume();
             let exemption = is_leaving
                 .then_some(Exemption::LeavesCeph)
                 .or((!is_copied).then_some(Exemption::CopiesOff));
@@ -82,7 +82,7 @@ impl World {
             (&task.work, task.is_failover())
         {
             let data = state
-                .point(id, *point, to)
+                .inventory().point(id, *point, to)
                 .and_then(|point| self.point_contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
                 self.record_violation(
@@ -146,10 +146,10 @@ impl World {
         let state = self.source.state();
         let is_settled = |id| {
             !state
-                .open_tasks()
+                .inventory().open_tasks()
                 .any(|task| task.server() == Some(id) && task.has_own_epoch())
         };
-        for server in state.servers().filter(|server| is_settled(server.id)) {
+        for server in state.inventory().servers().filter(|server| is_settled(server.id)) {
             let key = (Side::Source, server.id);
             self.judge.newest_writes.extend(
                 self.volume_contents(key, server.place.host)
@@ -179,7 +179,7 @@ impl World {
             .members()
             .into_iter()
             .all(|host| self.source.is_following_leader(host));
-        let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
+        let plans = state.copies().plans().filter(|plan| plan.schedule.is_enabled);
         let overdue = plans
             .flat_map(|plan| {
                 self.judge
@@ -189,11 +189,11 @@ impl World {
             })
             .filter_map(|(plan, (id, (_, tried)))| {
                 let server = state
-                    .server(*id)
-                    .filter(|server| state.schedule_copies(plan, server))?;
+                    .inventory().server(*id)
+                    .filter(|server| state.copies().schedule_copies(plan, server))?;
                 let name = &plan.schedule.name;
                 let newest = state
-                    .replicas(server)
+                    .inventory().replicas(server)
                     .rfind(|point| point.purpose == SnapshotPurpose::Replica(name.clone()))?;
                 let exemptions = [
                     (!all_answer, Exemption::HostAway),
@@ -202,7 +202,7 @@ impl World {
                         Exemption::PoolsBroken,
                     ),
                     (tried.contains(name), Exemption::CopyFailed),
-                    (state.open_tasks().next().is_some(), Exemption::TaskOpen),
+                    (state.inventory().open_tasks().next().is_some(), Exemption::TaskOpen),
                 ];
                 let detail = format!(
                     "{name} has not copied {} since its data was replaced",
@@ -220,13 +220,13 @@ impl World {
         let is_listed = |point: &&RecoveryPoint| {
             self.source
                 .state()
-                .points_of(point.server)
+                .inventory().points_of(point.server)
                 .iter()
                 .any(|recovery_point| recovery_point.id == point.id)
         };
         let mut backups = before
-            .points()
-            .filter(|point| before.repository_of(point).is_some());
+            .inventory().points()
+            .filter(|point| before.copies().repository_of(point).is_some());
         if let Some(point) = backups.find(|point| !is_listed(point)) {
             self.record_violation(
                 Check::RepositoryForgotten,
@@ -243,14 +243,14 @@ impl World {
     ) {
         self.check_backups_still_listed(before);
         let points = before
-            .points_in_pools()
+            .copies().points_in_pools()
             .filter(|point| point.place.host == host);
         for point in points.filter(|point| !question.points.contains(&point.id)) {
             let state = self.source.state();
             // Such a snapshot stays in its image, and rule 1 looks for it in Ceph.
-            let is_kept = before.is_shared(&point.place)
-                && state.points_of(point.server).iter().any(|recovery_point| {
-                    recovery_point.id == point.id && state.is_shared(&recovery_point.place)
+            let is_kept = before.inventory().is_shared(&point.place)
+                && state.inventory().points_of(point.server).iter().any(|recovery_point| {
+                    recovery_point.id == point.id && state.inventory().is_shared(&recovery_point.place)
                 });
             let is_base = matches!(
                 point.purpose,
@@ -267,14 +267,14 @@ impl World {
         }
         let state = self.source.state();
         let datasets = state
-            .datasets()
+            .copies().datasets()
             .filter(|dataset| dataset.place.host == host)
             .map(|dataset| &dataset.name);
-        let schedules = state.plans().map(|plan| &plan.schedule);
+        let schedules = state.copies().plans().map(|plan| &plan.schedule);
         let schedules = schedules.filter(
             |schedule| matches!(schedule.destination, Destination::Host(to, _) if to == host),
         );
-        let images = before.images().filter(|image| {
+        let images = before.inventory().images().filter(|image| {
             !image.places.is_empty() && image.places.iter().all(|place| place.host == host)
         });
         let mut names = datasets

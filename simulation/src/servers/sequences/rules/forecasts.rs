@@ -25,7 +25,7 @@ impl World {
         let is_moving = self
             .source
             .state()
-            .open_tasks()
+            .inventory().open_tasks()
             .any(|task| task.run().is_none() || task.at.host == host);
         (self.source.is_following_leader(host)
             && self.last_fault_at + AFTERMATH <= self.now
@@ -81,16 +81,16 @@ impl World {
             };
             // A drained host takes a server in a failover, and its drain then moves it on.
             let state = self.source.state();
-            let failover = state.tasks().find(|task| {
+            let failover = state.inventory().tasks().find(|task| {
                 task.server() == Some(id) && task.is_failover() && task.at.host == host
             });
             let target = failover.and_then(|task| Some(task.work.target()?.host));
             let is_moved_on = |from: &HostId| {
-                let mut later = state.tasks().filter(|task| {
+                let mut later = state.inventory().tasks().filter(|task| {
                     task.server() == Some(id)
                         && failover.is_some_and(|first| first.started_at < task.started_at)
                 });
-                state.is_draining(*from) && later.any(|task| {
+                state.inventory().is_draining(*from) && later.any(|task| {
                     task.at.host == *from
                         && matches!(&task.work, TaskKind::Move { to } if to.host == current_host)
                 })

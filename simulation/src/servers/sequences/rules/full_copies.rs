@@ -48,12 +48,12 @@ impl World {
         let state = self.source.state();
         let ends = [&task.at, place].map(|pool| (pool.host, pool.pool.as_str()));
         let mut listed = state
-            .points_of(id)
+            .inventory().points_of(id)
             .iter()
             .filter(|point| point.place == *place);
         self.has_disk(Side::Source, place.host)
             && self.source.site.have_common_snapshot(id, ends)
-            && listed.any(|point| state.point(id, point.id, &task.at).is_some())
+            && listed.any(|point| state.inventory().point(id, point.id, &task.at).is_some())
     }
 
     pub(super) fn check_full_copy_at_start(&mut self, task: &Task, id: ServerId) -> Option<()> {
@@ -74,16 +74,16 @@ impl World {
             .insert(key, to.clone())
             .filter(|former| former != to)?;
         state
-            .plan(name)
+            .copies().plan(name)
             .filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
         // A host from which the server has failed over may be gone for good.
-        state.server(id).filter(|server| {
+        state.inventory().server(id).filter(|server| {
             server
                 .former_place
                 .as_ref()
                 .is_none_or(|pool| pool.host != former.host)
         })?;
-        if !state.is_away(former.host) {
+        if !state.inventory().is_away(former.host) {
             return None;
         }
         let since = *self.judge.targets.away_since.get(&former.host)?;
@@ -104,17 +104,17 @@ impl World {
     /// Whether a user's affinity settings require the new target, wherever the old copies are.
     fn is_required_by_affinity(&self, id: ServerId, former: HostId, new: HostId) -> bool {
         let state = self.source.state();
-        let Some(server) = state.server(id) else {
+        let Some(server) = state.inventory().server(id) else {
             return false;
         };
         let is_bound = |other: &Server, related_servers: fn(&ServerSpec) -> &[ServerId]| {
             related_servers(&server.profile).contains(&other.id)
                 || related_servers(&other.profile).contains(&id)
         };
-        state.servers().any(|other| {
+        state.inventory().servers().any(|other| {
             let is_beside =
                 other.place.host == server.place.host && is_bound(other, ServerSpec::together_with);
-            (is_beside && state.replicas(other).any(|point| point.place.host == new))
+            (is_beside && state.inventory().replicas(other).any(|point| point.place.host == new))
                 || (other.place.host == former && is_bound(other, ServerSpec::apart_from))
         })
     }
@@ -124,7 +124,7 @@ impl World {
         let Some(task) = self
             .source
             .state()
-            .task(task)
+            .inventory().task(task)
             .filter(|task| task.end.is_none())
         else {
             return self.judge.targets.replaced_targets.remove(&task).map(drop);
@@ -142,7 +142,7 @@ impl World {
         (!self.is_required_by_affinity(id, former.host, task.work.target()?.host)).then_some(())?;
         let ends = [&task.at, former].map(|pool| (pool.host, pool.pool.as_str()));
         if self.source.site.have_common_snapshot(id, ends)
-            && !self.source.state().is_draining(former.host)
+            && !self.source.state().inventory().is_draining(former.host)
         {
             let name = self.name((Side::Source, id));
             let detail = format!("{name} is sent whole, although h{} is back", former.host);

@@ -143,7 +143,7 @@ impl World {
             && self
                 .site
                 .state()
-                .source_server(counterpart_id(at_source))
+                .sites().source_server(counterpart_id(at_source))
                 .is_some();
         let is_known = original.0 == new.0
             || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
@@ -158,7 +158,7 @@ impl World {
         let ancestor = self.ancestor(original);
         let mut others = Side::BOTH.into_iter().flat_map(|side| {
             self.state(side)
-                .servers()
+                .inventory().servers()
                 .map(move |server| (side, server.id))
         });
         let is_last = !others.any(|other| other != new && self.ancestor(other) == ancestor);
@@ -215,7 +215,7 @@ impl World {
         };
         let is_given = self
             .state(side)
-            .servers()
+            .inventory().servers()
             .any(|server| server.id != id && has_address(&server.profile));
         let is_used = self.online_servers(true).any(|online_server| {
             online_server.0.0 == side
@@ -347,14 +347,14 @@ impl World {
             return;
         };
         let is_known = |id: ServerId| {
-            self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some()
+            self.site_could_know(id) && self.source.state().sites().last_sent_to(SITE, id).is_some()
         };
         let new_addresses = own_addresses(&at_site.profile);
         let old_addresses = own_addresses(&at_source.profile);
         let others = || {
             self.site
                 .state()
-                .servers()
+                .inventory().servers()
                 .filter(|server| present.contains(&server.id))
         };
         let was_free = old_addresses.iter().all(|address| {
@@ -369,14 +369,14 @@ impl World {
         let all_known = self
             .source
             .state()
-            .servers()
+            .inventory().servers()
             .all(|server| self.site_could_know(server.id))
             && self
                 .judge
                 .changed_at
                 .values()
                 .all(|at| *at < self.link.poll_times.0);
-        let rightful_holder = self.source.state().servers().find(|server| {
+        let rightful_holder = self.source.state().inventory().servers().find(|server| {
             server.id != at_source.id
                 && is_known(server.id)
                 && new_addresses

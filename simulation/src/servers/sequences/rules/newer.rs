@@ -25,7 +25,7 @@ impl World {
                     .guests
                     .contains_key(&(Side::Source, host, server.id))
                 && !self.has_open_task((Side::Source, server.id))
-                && self.source.state().replicas(server).next().is_some()
+                && self.source.state().inventory().replicas(server).next().is_some()
         };
         choice
             .server(self, Side::Source, is_healthy)
@@ -42,7 +42,7 @@ impl World {
         let to = self
             .source
             .state()
-            .replicas(&server)
+            .inventory().replicas(&server)
             .next_back()?
             .place
             .host;
@@ -74,7 +74,7 @@ impl World {
         self.submit_compute(Side::Source, &line, ComputeCommand::Replicate(server.id))
             .ok()?;
         self.come_to_rest();
-        let copy = self.source.state().replicas(&server).next_back()?;
+        let copy = self.source.state().inventory().replicas(&server).next_back()?;
         let copied = self.point_contents(Side::Source, copy)?;
         let present = self.volume_contents(key, host)?;
         if self.server(key)?.epoch != server.epoch

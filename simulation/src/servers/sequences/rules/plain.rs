@@ -126,9 +126,9 @@ impl World {
                 .unwrap_or((now, false));
             let server = cluster
                 .state()
-                .server(*id)
+                .inventory().server(*id)
                 .filter(|server| !server.profile.nics.is_empty());
-            let is_leased = server.is_some_and(|server| cluster.state().is_leased(server));
+            let is_leased = server.is_some_and(|server| cluster.state().failover().is_leased(server));
             let since = if is_leased { since } else { now };
             let ready_since = paths
                 .calm_since
@@ -187,7 +187,7 @@ impl World {
             let belongs_here = self
                 .source
                 .state()
-                .server(*id)
+                .inventory().server(*id)
                 .is_some_and(|server| server.place.host == *host && server.is_on);
             let engine = self.source.site.engines.get(host);
             belongs_here
@@ -212,10 +212,10 @@ impl World {
             let is_asked_for = |task: &Task| {
                 task.server() == Some(id)
                     && task.controls_start_and_stop()
-                    && !state.yields_to_source(task)
+                    && !state.failover().yields_to_source(task)
             };
             let exemptions = [
-                (state.open_tasks().any(is_asked_for), Exemption::TaskOpen),
+                (state.inventory().open_tasks().any(is_asked_for), Exemption::TaskOpen),
                 (!self.must_be_fenced(host, id), Exemption::MajorityLease),
                 (was_split, Exemption::SplitSwitch),
             ];
@@ -229,7 +229,7 @@ impl World {
 
     fn check_uplinks(&mut self) {
         let is_falsely_reported = |(host, since): &(&HostId, &Duration)| {
-            let mut faults = self.source.state().faults_of(**host);
+            let mut faults = self.source.state().inventory().faults_of(**host);
             **since + UPLINK_KNOWN_WITHIN <= self.now
                 && faults.any(|(fault, _)| matches!(fault, HostFault::Uplink(_)))
         };
@@ -258,20 +258,20 @@ impl World {
         let is_known = move |server: &&Server| {
             is_settled
                 && self.judge.plain.calm_since.is_some()
-                && state.is_telephone_system(server)
+                && state.servers().is_telephone_system(server)
                 && self.must_be_fenced(host, server.id)
                 // Only a server with a lease has the classifier that finds it mute.
                 && self.source.site.engines.get(&host).is_some_and(|engine| engine.gates.contains_key(&server.id))
         };
         state
-            .servers_at(host)
+            .inventory().servers_at(host)
             .filter(is_known)
             .map(|server| server.id)
     }
 
     pub(super) fn check_hung_servers(&mut self) {
         for id in std::mem::take(&mut self.judge.plain.hung) {
-            if self.source.state().is_answering(id) {
+            if self.source.state().networks().is_answering(id) {
                 let name = self.name((Side::Source, id));
                 self.record_violation(
                     Check::HungServerKept,
@@ -291,7 +291,7 @@ impl World {
             && site.engines.get(&from).is_some_and(|engine| {
                 engine.gates.contains_key(&id) && engine.is_plugged_in(id, self.now)
             });
-        if serves && task.is_failover() && self.source.state().is_gateway_fence_armed(id) {
+        if serves && task.is_failover() && self.source.state().failover().is_gateway_fence_armed(id) {
             let was_split = self
                 .judge
                 .plain
@@ -368,17 +368,17 @@ impl World {
                 machine.is_crashed && machine.booted_at + HOST_WAIT < self.now
             });
             let is_sent = state
-                .sites()
-                .any(|site| state.servers_sent_to(&site.site.name).contains(&server.id));
-            let is_sole = state.server(server.id).is_some_and(|known| {
+                .sites().all()
+                .any(|site| state.sites().servers_sent_to(&site.site.name).contains(&server.id));
+            let is_sole = state.inventory().server(server.id).is_some_and(|known| {
                 known.is_on
                     && known.is_reconciled
                     && known.place.host == host
-                    && !state.is_leased(known)
+                    && !state.failover().is_leased(known)
                     && !is_sent
             });
             let is_busy = state
-                .open_tasks()
+                .inventory().open_tasks()
                 .any(|task| task.server() == Some(server.id));
             has_waited
                 && is_sole
@@ -392,7 +392,7 @@ impl World {
                 .guests
                 .contains_key(&(Side::Source, server.place.host, server.id))
         };
-        let off = self.source.state().servers().filter(is_due).find(is_off);
+        let off = self.source.state().inventory().servers().filter(is_due).find(is_off);
         if let Some(detail) =
             off.map(|server| format!("{} does not boot without Palisade", server.profile.name))
         {

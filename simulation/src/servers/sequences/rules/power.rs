@@ -51,7 +51,7 @@ impl World {
         let is_returning = self
             .source
             .state()
-            .open_tasks()
+            .inventory().open_tasks()
             .any(|task| task.is_failback() && task.server() == Some(at_source.1));
         let is_overruled = desired_power != DesiredPower::Off
             && (self.is_suspended(at_source) || self.is_deleted(at_source));
@@ -103,8 +103,8 @@ impl World {
         self.give_up_with_server(server, false);
         if server.0 == Side::Source {
             self.bar_at_site(counterpart_id(server.1));
-            if self.site.state().server(counterpart_id(server.1)).is_some()
-                || self.source.state().taken_over_by(server.1).is_some()
+            if self.site.state().inventory().server(counterpart_id(server.1)).is_some()
+                || self.source.state().sites().taken_over_by(server.1).is_some()
             {
                 self.note_deletion_at_site(server);
             }
@@ -116,7 +116,7 @@ impl World {
             || self
                 .source
                 .state()
-                .taken_over_by(counterpart_id(server.1))
+                .sites().taken_over_by(counterpart_id(server.1))
                 .is_some()
         {
             self.set_desired_power(
@@ -142,7 +142,7 @@ impl World {
     fn servers_of(&self, customer: &str) -> Vec<ServerId> {
         self.source
             .state()
-            .servers()
+            .inventory().servers()
             .filter(|server| server.profile.customer == customer)
             .map(|server| server.id)
             .collect()
@@ -181,16 +181,16 @@ impl World {
         self.note_suspension(customer, true);
         let state = self.source.state();
         let of_points = state
-            .points()
+            .inventory().points()
             .filter(|point| point.profile.customer == customer)
             .map(|point| point.server);
         let of_tasks = state
-            .tasks()
+            .inventory().tasks()
             .filter_map(|task| task.subject.as_ref())
             .filter(|subject| subject.customer == customer);
         let former = of_points
             .chain(of_tasks.map(|subject| subject.id))
-            .filter(|id| state.server(*id).is_none());
+            .filter(|id| state.inventory().server(*id).is_none());
         for id in [self.servers_of(customer), former.collect()].concat() {
             self.judge.of_removed_customers.insert((Side::Source, id));
             self.give_up_with_server((Side::Source, id), true);
@@ -229,8 +229,8 @@ impl World {
         }
         self.judge.barred_at_site.clear();
         self.judge.taken_by_site.clear();
-        for id in Vec::from_iter(self.site.state().servers().map(|server| server.id)) {
-            if self.site.state().source_server(id).is_none() {
+        for id in Vec::from_iter(self.site.state().inventory().servers().map(|server| server.id)) {
+            if self.site.state().sites().source_server(id).is_none() {
                 self.judge.kept_by_site.insert(id);
             }
             self.give_own_trunk((Side::Site, id));
@@ -330,7 +330,7 @@ impl World {
         present: &[ServerId],
     ) {
         let server = (Side::Source, counterpart_id(id));
-        let was_at_site = self.source.state().taken_over_by(server.1).is_some();
+        let was_at_site = self.source.state().sites().taken_over_by(server.1).is_some();
         let is_off =
             self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
         let is_up_to_site = was_at_site && !self.is_suspended(server);
@@ -415,7 +415,7 @@ impl World {
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
         let is_moved = self
             .state(side)
-            .open_tasks()
+            .inventory().open_tasks()
             .any(|task| task.server() == Some(id) && task.is_live());
         if let Some(since) = taken_at {
             let is_unheard = !self.could_know_of_takeover(host, since, self.now);
@@ -475,7 +475,7 @@ impl World {
             }
         }
         for side in Side::BOTH {
-            for server in Vec::from_iter(self.state(side).servers().cloned()) {
+            for server in Vec::from_iter(self.state(side).inventory().servers().cloned()) {
                 self.check_running(side, &server);
             }
         }
@@ -499,9 +499,9 @@ impl World {
         let is_at_site = self
             .site
             .state()
-            .server(counterpart_id(server.id))
+            .inventory().server(counterpart_id(server.id))
             .is_some()
-            || self.source.state().taken_over_by(server.id).is_some();
+            || self.source.state().sites().taken_over_by(server.id).is_some();
         let unsettled = [
             (side == Side::Source && is_at_site, Exemption::AtSite),
             (
@@ -557,7 +557,7 @@ impl World {
         let is_stopped_by_source = self
             .site
             .state()
-            .reported_state_of(server.1)
+            .sites().reported_state_of(server.1)
             .is_some_and(|reported| reported.is_stopped_here);
         if server.0 == Side::Source
             || !(is_stopped_by_source || self.is_suspended(at_source) || self.is_deleted(at_source))
@@ -583,12 +583,12 @@ impl World {
             && self
                 .site
                 .state()
-                .source_server(id)
+                .sites().source_server(id)
                 .is_some_and(|server| server.returning.is_some());
         is_returning
             || self
                 .state(side)
-                .open_tasks()
+                .inventory().open_tasks()
                 .any(|task| task.server() == Some(id))
     }
 }

@@ -67,7 +67,7 @@ impl World {
         let current_forwards = self
             .source
             .state()
-            .server(id)
+            .inventory().server(id)
             .map(|server| forwards_in(&server.profile).collect())
             .unwrap_or_default();
         let grants = &mut self.judge.grants.servers;
@@ -85,7 +85,7 @@ impl World {
     pub(in crate::servers::sequences) fn note_name(&mut self, key: ServerKey, name: String) {
         let (side, id) = key;
         if side == Side::Source
-            && let Some(server) = self.source.state().server(id)
+            && let Some(server) = self.source.state().inventory().server(id)
         {
             let holder = Some((id, server.profile.customer.clone()));
             self.judge
@@ -143,7 +143,7 @@ impl World {
             };
             self.source
                 .state()
-                .servers()
+                .inventory().servers()
                 .any(|other| forwards_in(&other.profile).any(is_same_forward))
         };
         has_trunks(&server.profile.options)
@@ -158,7 +158,7 @@ impl World {
     /// Whether forwards at this address follow their host to a new address. They do if it is the
     /// host's own address, outside all networks of the cluster.
     fn follows_renumbering(&self, address: IpAddr) -> bool {
-        self.source.state().network_with(address).is_none()
+        self.source.state().networks().network_with(address).is_none()
     }
 
     /// Checks that a name passes automatically only to a server to which it resolves, and never to
@@ -168,7 +168,7 @@ impl World {
         let mut findings = Vec::new();
         for (name, known) in &mut self.judge.grants.names {
             let current_holder = state
-                .certificate(name)
+                .networks().certificate(name)
                 .and_then(|certificate| certificate.server);
             let former_holder = std::mem::replace(
                 &mut known.holder,
@@ -176,13 +176,13 @@ impl World {
             );
             let Some(holder) = current_holder else {
                 // A change of owner has removed the name, so no later copy of that server needs it.
-                if let Some((id, _)) = former_holder.filter(|(id, _)| state.server(*id).is_some()) {
+                if let Some((id, _)) = former_holder.filter(|(id, _)| state.inventory().server(*id).is_some()) {
                     for given in self.judge.grants.servers.values_mut() {
                         given.names.remove(name);
                     }
                     findings.extend(
                         state
-                            .server(id)
+                            .inventory().server(id)
                             .filter(|server| !server.lost.names.contains(name))
                             .map(|server| {
                                 (
@@ -235,7 +235,7 @@ impl World {
     pub(super) fn check_names(&mut self) {
         let state = self.source.state();
         let unreported = state
-            .servers()
+            .inventory().servers()
             .filter(|server| server.is_on && has_trunks(&server.profile.options))
             .find_map(|server| {
                 let name = self
@@ -245,7 +245,7 @@ impl World {
                     .get(&server.id)?
                     .names
                     .iter()
-                    .find(|name| state.certificate(name).is_none())?;
+                    .find(|name| state.networks().certificate(name).is_none())?;
                 let has_alert = self.alerts_about(server).iter().any(|alert| {
                     AlertKind::of(alert) == Some(AlertKind::CertificateNameLost)
                         && alert.subject.id == server.id.to_string()
@@ -270,7 +270,7 @@ impl World {
             .source
             .members()
             .into_iter()
-            .filter(|host| state.is_draining(*host))
+            .filter(|host| state.inventory().is_draining(*host))
             .find_map(|host| {
                 let is_served_by_host = |at: IpAddr| {
                     self.source
@@ -283,8 +283,8 @@ impl World {
                                 && self.source.is_following_leader(host)
                         })
                 };
-                let dependents = state.dependents_of(host);
-                let server = state.servers().find(|server| {
+                let dependents = state.networks().dependents_of(host);
+                let server = state.inventory().servers().find(|server| {
                     server.is_on
                         && server.place.host != host
                         && forwards_in(&server.profile).any(|(at, _)| is_served_by_host(at))

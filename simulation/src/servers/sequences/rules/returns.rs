@@ -112,7 +112,7 @@ impl World {
         let misplaced = self
             .source
             .state()
-            .forwards()
+            .inventory().forwards()
             .find_map(|(server, forwards)| {
                 let host = forwards.host?;
                 let address = forwards.outside.address;

@@ -106,9 +106,9 @@ impl World {
         let exemptions = [
             (!self.source.has_leader(), Exemption::NoLeader),
             (!ceph.stalled.is_empty(), Exemption::CephStalled),
-            (state.open_tasks().next().is_some(), Exemption::TaskOpen),
+            (state.inventory().open_tasks().next().is_some(), Exemption::TaskOpen),
         ];
-        let lost = state.points_in_pools().find(|point| {
+        let lost = state.copies().points_in_pools().find(|point| {
             point.place.pool == SHARED && self.point_contents(Side::Source, point).is_none()
         });
         let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
@@ -125,7 +125,7 @@ impl World {
             self.record_violation_unless_exempt(Check::StrayData, &exemptions, detail);
         }
         for (id, what) in unnamed {
-            let is_due = self.source.state().leftovers().any(|(leftover, _)| {
+            let is_due = self.source.state().inventory().leftovers().any(|(leftover, _)| {
                 leftover.server == id
                     && leftover.place.pool == SHARED
                     && !matches!(leftover.remains, LeftoverKind::Attachment(_))
@@ -143,11 +143,11 @@ impl World {
     pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<ServerId> {
         let state = self.source.state();
         let points = state
-            .points_in_pools()
+            .copies().points_in_pools()
             .map(|point| (point.server, &point.place));
         let named = points.chain(
             state
-                .leftovers()
+                .inventory().leftovers()
                 .map(|(leftover, _)| (leftover.server, &leftover.place)),
         );
         let gone =
@@ -155,7 +155,7 @@ impl World {
         gone.map(|(id, _)| id)
             .filter(|id| {
                 state
-                    .server(*id)
+                    .inventory().server(*id)
                     .is_none_or(|server| server.place.pool != SHARED)
             })
             .collect()
@@ -174,7 +174,7 @@ impl World {
     fn unhandled_orphan(&self) -> Option<String> {
         let name = self.name((Side::Source, self.images_of_removed_hosts().pop_first()?));
         let has_pool = |host: &HostId| {
-            self.source.state().is_shared(&PoolRef {
+            self.source.state().inventory().is_shared(&PoolRef {
                 host: *host,
                 pool: SHARED.to_owned(),
             })
@@ -195,12 +195,12 @@ impl World {
         let store = &self.source.site.ceph.store;
         let points = || {
             state
-                .points_of(id)
+                .inventory().points_of(id)
                 .iter()
                 .filter(|point| point.place.pool == SHARED)
         };
         let is_used = state
-            .server(id)
+            .inventory().server(id)
             .is_some_and(|server| server.place.pool == SHARED);
         let found = [
             ("the volume", !is_used && store.volume(id, SHARED).is_some()),
@@ -227,12 +227,12 @@ impl World {
             pool: SHARED.to_owned(),
         };
         let mut sharing = engines.filter(|(host, _)| {
-            self.source.is_following_leader(**host) && state.is_shared(&shared(host))
+            self.source.is_following_leader(**host) && state.inventory().is_shared(&shared(host))
         });
         sharing.find_map(|(host, engine)| {
             let name = |id| self.name((Side::Source, id));
             if let Some((first_leftover, _)) = state
-                .leftovers()
+                .inventory().leftovers()
                 .find(|(leftover, _)| leftover.place.host == *host)
             {
                 return Some(format!(
@@ -242,14 +242,14 @@ impl World {
                     first_leftover.place.pool
                 ));
             }
-            if let Some(server) = state.servers().find(|server| {
+            if let Some(server) = state.inventory().servers().find(|server| {
                 server.place == shared(host) && !engine.images.contains_key(&server.id)
             }) {
                 return Some(format!("h{host} lacks the image of {}", name(server.id)));
             }
             let is_stray = |(id, pool): &&(ServerId, String)| {
                 state
-                    .server(*id)
+                    .inventory().server(*id)
                     .is_none_or(|server| server.place.host != *host || server.place.pool != *pool)
             };
             let (id, pool) = engine.disk.volumes.keys().find(is_stray)?;

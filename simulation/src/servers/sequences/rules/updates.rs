@@ -26,15 +26,15 @@ impl World {
     fn record_update_command(&mut self, id: TaskId, host: HostId) -> Option<()> {
         self.judge.updates.insert(id, None);
         let state = self.source.state();
-        let task = state.task(id)?;
+        let task = state.inventory().task(id)?;
         let engine = self.source.site.engines.get(&host)?;
         let server = task.server()?;
-        let program = state.update_command_of(task)?.program.clone();
+        let program = state.tasks().update_command_of(task)?.program.clone();
         let TaskKind::Update { batch, .. } = task.work else {
             return None;
         };
         let begun = state
-            .batch(batch)?
+            .inventory().batch(batch)?
             .updated_by
             .values()
             .filter(|task| self.judge.updates.contains_key(task))
@@ -62,7 +62,7 @@ impl World {
         if call_works_before_update(id) {
             return None;
         }
-        let task = self.source.state().task(id)?;
+        let task = self.source.state().inventory().task(id)?;
         task.cause
             .as_ref()
             .filter(|cause| cause.detail.contains("test call"))?;
@@ -75,17 +75,17 @@ impl World {
 
     fn judge_harmless_failure(&mut self, id: TaskId) -> Option<()> {
         let state = self.source.state();
-        let task = state.task(id).filter(|task| task.has_done_no_harm())?;
+        let task = state.inventory().task(id).filter(|task| task.has_done_no_harm())?;
         let TaskKind::Update { batch, .. } = task.work else {
             return None;
         };
         let rollback = state
-            .batch(batch)?
+            .inventory().batch(batch)?
             .items
             .get(&task.server()?)?
             .task
             .filter(|later| *later != id)?;
-        let name = &state.task(rollback)?.subject.as_ref()?.name;
+        let name = &state.inventory().task(rollback)?.subject.as_ref()?.name;
         let detail = format!(
             "{name} is rolled back, although its command has changed nothing and it serves"
         );
@@ -96,13 +96,13 @@ impl World {
     fn judge_update(&mut self, id: TaskId) -> Option<()> {
         let state = self.source.state();
         let write = (*self.judge.updates.get(&id)?)?;
-        let task = state.task(id).filter(|task| !task.has_done_no_harm())?;
+        let task = state.inventory().task(id).filter(|task| !task.has_done_no_harm())?;
         let (TaskKind::Update { batch, .. }, Some(server)) =
-            (&task.work, task.server().and_then(|id| state.server(id)))
+            (&task.work, task.server().and_then(|id| state.inventory().server(id)))
         else {
             return None;
         };
-        let is_unreported = match &state.batch(*batch)?.items.get(&server.id)?.state {
+        let is_unreported = match &state.inventory().batch(*batch)?.items.get(&server.id)?.state {
             BatchItemState::Running(_) => return None,
             BatchItemState::Failed(problem) => !["could not be rolled back", "was cancelled"]
                 .iter()
