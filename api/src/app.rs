@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, RwLock};
 
 use ipnet::IpNet;
 use log_format::ids::UserId;
-use projections::decide::RecordedSystem;
+use projections::customers::RecordedSystem;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{ApiTokenId, ApiTokensUsed, RequestNoted, TokenUse};
-use projections::decide::{CommandBody, rate_limited_customers};
+use projections::access::rate_limited_customers;
+use projections::model::CommandBody;
 use tokio::time::Instant;
 
 use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};

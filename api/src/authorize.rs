@@ -5,7 +5,8 @@ use std::time::Duration;
 use api_types::routes::Permission;
 use http::HeaderMap;
 use log_format::event::{Credential, CredentialKind, Privilege};
-use projections::decide::{Accounts, ApiToken, Caller, Refused, Rights};
+use projections::access::{Accounts, ApiToken, Caller, Rights};
+use projections::common::Refused;
 use subtle::ConstantTimeEq;
 
 use crate::app::App;
@@ -203,7 +204,7 @@ pub(crate) fn check_freshness(
         permission,
         Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | ServerRead)
     ) || (matches!(permission, Permission::HasInOwn(_))
-        && !caller.rights.has_access_to(projections::decide::SYSTEM))
+        && !caller.rights.has_access_to(projections::access::SYSTEM))
         || PERSONAL_PATHS.iter().any(|prefix| path.starts_with(prefix));
     if is_personal
         && caller.rights.token.is_some()

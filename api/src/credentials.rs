@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use log_format::event::{Factor, HostRole, PasswordLink, Sealed, TotpFailed};
 use log_format::ids::{LogIndex, SecretId, UserId};
-use projections::decide::{Caller, CommandBody, Refused, Rejection, User, rate_limited_customers};
+use projections::access::{Caller, User, rate_limited_customers};
+use projections::common::{Refused, Rejection};
+use projections::model::CommandBody;
 
 use crate::app::App;
 use crate::auth::{self, password, totp};

@@ -20,7 +20,7 @@ use std::time::Duration;
 use api_types::access::Problem;
 use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
-use projections::decide::{Refusal, RefusalText, Refused, Rejection, Unprobed};
+use projections::common::{Refusal, RefusalText, Refused, Rejection, Unprobed};
 use warp::reply::Response;
 
 use crate::ports::{NoRandomness, SecretError};

@@ -8,9 +8,11 @@ use log_format::event::{Event, MailEvent, SubjectKind, Topic};
 use log_format::ids::{HostId, LogIndex};
 use log_format::readers::Audience;
 use log_format::time::Timestamp;
-use projections::alerts::{AlertKind, DirectMessage};
-use projections::decide::Message;
-use projections::incidents::{self, IncidentKind, incident};
+use projections::alerts::DirectMessage;
+use projections::common::AlertKind;
+use projections::mail::Message;
+use projections::protection::incidents::{IncidentKind, incident};
+use projections::protection::incidents;
 use serde::Serialize;
 
 use crate::dto::alert::for_reader;

@@ -7,8 +7,8 @@
 //! ```
 
 use log_format::event::Text;
-use projections::lists::comment;
-use projections::read::ListRow;
+use projections::lists::formats::comment;
+use projections::protection::ListRow;
 
 use crate::csv::push_text;
 use crate::dto::block::address_text;

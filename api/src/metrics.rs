@@ -13,7 +13,7 @@ use std::time::Duration;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use log_format::event::{Capacity, PoolRef, PoolRoom};
 use log_format::time::Timestamp;
-use projections::host_status::{FirewallMode, HostStatus, Presence};
+use projections::cluster::host_status::{FirewallMode, HostStatus, Presence};
 use warp::reply::Response;
 
 use crate::app::App;

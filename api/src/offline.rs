@@ -8,9 +8,10 @@ use std::net::IpAddr;
 
 use api_types::protection::{Backtested, Explanation};
 use log_format::time::Timestamp;
-use projections::backtest::{Backtest, Penalties};
-use projections::decide::HostState;
-use projections::read::{AllowedRow, AttackFilter, AttackOrder, HostRow, ReadModels};
+use projections::cluster::{HostRow, HostState};
+use projections::model::ReadModels;
+use projections::model::backtest::{Backtest, Penalties};
+use projections::protection::{AllowedRow, AttackFilter, AttackOrder};
 use serde::Serialize;
 use serde_json::{Value, json};
 

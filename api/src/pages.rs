@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex};
 
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::read::{Page, ReadModels};
+use projections::common::Page;
+use projections::model::ReadModels;
 
 use crate::auth::lock;
 use crate::dto::page::List;

@@ -29,10 +29,12 @@ use futures_util::future::BoxFuture;
 use log_format::event::Country;
 use log_format::ids::{CommandId, HostId, LogIndex};
 use log_format::time::Timestamp;
-use projections::backtest::Backtest;
-use projections::decide::{Caller, CommandBody, Refusal};
-use projections::host_status::ProtectionTest;
-use projections::read::{PanicOpened, ReadModels};
+use projections::access::Caller;
+use projections::cluster::host_status::ProtectionTest;
+use projections::common::Refusal;
+use projections::model::backtest::Backtest;
+use projections::model::{CommandBody, ReadModels};
+use projections::protection::PanicOpened;
 use thiserror::Error;
 use tokio::sync::watch;
 
@@ -64,7 +66,7 @@ pub use self::processes::{ProcessView, SandboxState};
 pub use self::remotes::{DraftInvitation, PointAtSite, REPOSITORY_SECRETS, Remotes, SiteInventory};
 pub use self::resource_metrics::{HistoryStep, LatestMetrics, ResourceMetrics};
 pub use self::secrets::{SecretError, Secrets};
-pub use projections::cluster_view::{ClusterView, HostView, Role};
+pub use projections::cluster::cluster_view::{ClusterView, HostView, Role};
 
 /// Submits commands to the cluster.
 pub trait Submit: Send + Sync + 'static {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use api_types::protection::BlockedCountry;
 use ipnet::IpNet;
-use projections::read::BlockKey;
+use projections::protection::BlockKey;
 use tokio::sync::OnceCell;
 
 use crate::error::ApiError;

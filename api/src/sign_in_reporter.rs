@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use log_format::event::{AccountEvent, Actor, SessionEnd, SessionsEnded, SessionsUsed};
 use log_format::ids::HostId;
-use projections::decide::{Caller, CommandBody};
+use projections::access::Caller;
+use projections::model::CommandBody;
 
 use crate::app::App;
 use crate::auth::resume::resume;

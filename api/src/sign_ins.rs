@@ -8,7 +8,8 @@ use std::time::Duration;
 use log_format::event::{SignInsFailed, SignedIn};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::decide::{Caller, CommandBody, MAX_SESSIONS};
+use projections::access::{Caller, MAX_SESSIONS};
+use projections::model::CommandBody;
 use tokio::time::Instant;
 
 /// The maximum number of queued reports. A further one replaces the oldest, which the host's own

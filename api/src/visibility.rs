@@ -9,8 +9,11 @@ use log_format::event::{
 };
 use log_format::ids::{LogIndex, ServerId, TaskId};
 use log_format::time::Timestamp;
-use projections::decide::{Message, Rights, SYSTEM, Task, is_account_mail};
-use projections::read::{EntryFilter, ReadModels};
+use projections::access::{Rights, SYSTEM};
+use projections::audit::EntryFilter;
+use projections::inventory::Task;
+use projections::mail::{Message, is_account_mail};
+use projections::model::ReadModels;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Viewer<'a> {

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 
 use http::{HeaderMap, HeaderValue};
 use log_format::ids::{CommandId, LogIndex};
-use projections::decide::{Caller, CommandBody};
+use projections::access::Caller;
+use projections::model::CommandBody;
 
 use crate::auth::{self, digest, lock};
 use crate::error::{ApiError, Code};

@@ -18,8 +18,9 @@ use node::seal::repair::{first_checked, repair};
 use node::state;
 use node::witness::WitnessKey;
 use node::{ChapterSettings, Identity, Input, KnownHost, Members, Node, Now, Output};
-use projections::plan::firewall::{self, FirewallChange, FirewallPlan};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
+use projections::protection::firewall::{FirewallChange, FirewallPlan};
+use projections::protection::firewall;
 use thiserror::Error;
 
 use crate::chapter_worker::ChapterWorker;

@@ -27,7 +27,8 @@ use std::time::Duration;
 use log_format::envelope::Envelope;
 use log_format::event::{LeaseAbsence, Output, Problem};
 use log_format::ids::{HostId, LogIndex, ServerId, TaskId};
-use projections::decide::{Compute, ComputeCommand, Model, Report};
+use projections::inventory::Report;
+use projections::model::{Compute, ComputeCommand, Model};
 
 use self::checks::{Checks, Machines};
 use self::engine::{Ceph, Engine};

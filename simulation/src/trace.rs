@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::codec::encode_command;
 use log_format::ids::HostId;
-use projections::decide::ComputeCommand;
+use projections::model::ComputeCommand;
 
 /// Number of kept lines, enough to see how a failure came about.
 const KEPT_LINES: usize = 40;

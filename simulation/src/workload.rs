@@ -18,7 +18,8 @@ use log_format::event::{
 use log_format::ids::{CommandId, HostId};
 use log_format::time::Timestamp;
 use node::Observation;
-use projections::decide::{BlockItem, CommandBody, Expiry, ListItem, MAX_BATCH};
+use projections::model::CommandBody;
+use projections::protection::{BlockItem, Expiry, ListItem, MAX_BATCH};
 
 use crate::host::{ProcessId, address_of};
 use crate::planted::Planted;

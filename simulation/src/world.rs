@@ -22,7 +22,7 @@ use log_format::ids::HostId;
 use node::ChapterSettings;
 use node::{Input, Node, Observation, PeerMessage};
 
-use projections::decide::chapters::ChapterLimits;
+use projections::cluster::chapters::ChapterLimits;
 
 use crate::check::{Checks, Violation};
 use crate::disk::End;

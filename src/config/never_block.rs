@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use projections::decide::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX};
+use projections::common::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX};
 
 /// The maximum number of networks. Each is a range in a kernel set that is checked before all
 /// others.
@@ -20,7 +20,7 @@ pub fn parse_network(text: &str) -> Result<IpNet, String> {
             "{text:?} is no network; write it like 192.0.2.0/24, or a name like trunk.example.net"
         )
     })?;
-    let network = projections::canonical_network(network);
+    let network = projections::common::canonical_network(network);
     let shortest = match network {
         IpNet::V4(_) => SHORTEST_V4_PREFIX,
         IpNet::V6(_) => SHORTEST_V6_PREFIX,

@@ -15,8 +15,8 @@ use log_format::event::{PortRange, Text};
 use log_format::ids::{ClusterId, HostId};
 use log_format::wal::ConfState;
 use node::ChapterSettings;
-use projections::decide::MAX_MEMBERS;
-use projections::decide::chapters::ChapterLimits;
+use projections::cluster::MAX_MEMBERS;
+use projections::cluster::chapters::ChapterLimits;
 use rustls_pki_types::ServerName;
 use toml::Spanned;
 use toml::de::DeTable;
@@ -505,7 +505,7 @@ impl Context<'_> {
     ) -> Result<BTreeMap<String, SharedKey>, ConfigError> {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         let read = |(server, key): (&String, &Spanned<toml::Value>)| {
-            let name = projections::feeds::provider::server_name(&format!("https://{server}/"))
+            let name = projections::lists::feeds::provider::server_name(&format!("https://{server}/"))
                 .filter(|name| name.eq_ignore_ascii_case(server.trim_matches(['[', ']'])))
                 .filter(|name| name.contains(['.', ':']) || name == "localhost");
             let text = key

@@ -17,8 +17,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use projections::projection::{Checkpoint, CheckpointError, Part, PartName, Projection};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
+use projections::model::projection::{Checkpoint, CheckpointError, Projection};
+use projections::protection::{Part, PartName};
 use thiserror::Error;
 
 use self::parts::Parts;

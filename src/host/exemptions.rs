@@ -15,7 +15,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use api::ports::ExemptReason;
 use ipnet::IpNet;
-use projections::decide::SHORTEST_V4_PREFIX;
+use projections::common::SHORTEST_V4_PREFIX;
 
 /// The maximum number of gateways and resolvers that are exempted. A host has a few.
 const MAX_DISCOVERED: usize = 32;
@@ -38,7 +38,7 @@ pub(crate) fn exempt_networks(configured: &BTreeSet<IpNet>) -> ExemptNetworks {
         .take(MAX_DISCOVERED)
         .map(|address| {
             (
-                IpNet::from(projections::canonical(address)),
+                IpNet::from(projections::common::canonical(address)),
                 ExemptReason::System,
             )
         });

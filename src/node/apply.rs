@@ -8,7 +8,8 @@ use log_format::envelope::Envelope;
 use log_format::event::{AttackEvent, Event};
 use log_format::ids::{LogIndex, Term};
 use log_format::wal::LogEntry;
-use projections::plan::firewall::{self, FirewallChange};
+use projections::protection::firewall::FirewallChange;
+use projections::protection::firewall;
 
 use super::state::foldable;
 use super::submit::Speculation;

@@ -35,8 +35,9 @@ use log_format::merkle::Hash;
 use log_format::seal::Seal;
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
-use projections::decide::chapters::{self, ChapterLimits, LogStats};
-use projections::decide::{CommandBody, Model};
+use projections::cluster::chapters::{ChapterLimits, LogStats};
+use projections::cluster::chapters;
+use projections::model::{CommandBody, Model};
 
 use super::{HaltReason, Node, Now, Output};
 use crate::witness::{self, WitnessKey};

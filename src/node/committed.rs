@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 /// Only the node writes to the state. So its own reads never wait, and may be nested; only a write
 /// waits for the readers.

@@ -9,11 +9,12 @@ use log_format::merkle::Hash;
 use log_format::seal::{Seal, hex};
 use log_format::spool::SpoolRecord;
 use log_format::state::Header;
-use projections::decide::{Caller, CommandBody, Refusal};
-use projections::host_status::HostStatus;
-use projections::plan::firewall::FirewallPlan;
-use projections::projection::Progress;
-use projections::read::ReadModels;
+use projections::access::Caller;
+use projections::cluster::host_status::HostStatus;
+use projections::common::Refusal;
+use projections::model::projection::Progress;
+use projections::model::{CommandBody, ReadModels};
+use projections::protection::firewall::FirewallPlan;
 use thiserror::Error;
 
 use crate::panic_open::Switch;
@@ -157,7 +158,7 @@ pub enum Output {
     /// The desired contents of the kernel's firewall have changed.
     Firewall {
         /// The changes, in log order.
-        changes: projections::plan::firewall::FirewallChange,
+        changes: projections::protection::firewall::FirewallChange,
         /// The last entry that the changes come from.
         upto: LogIndex,
     },

@@ -4,7 +4,7 @@
 //! node's thread.
 
 use log_format::ids::LogIndex;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::apply::READ_BYTES;
 use super::state::foldable;

@@ -5,7 +5,8 @@
 
 use log_format::event::{AttackEvent, Event, Kind, LEVEL, LevelRaised, OLDEST_LEVEL};
 use log_format::ids::{HostId, Level};
-use projections::decide::{CommandBody, CommandPriority, Member, Model};
+use projections::cluster::Member;
+use projections::model::{CommandBody, CommandPriority, Model};
 
 use super::submit::refuse;
 use super::{Node, Outcome};

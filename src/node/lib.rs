@@ -62,9 +62,9 @@ use log_format::ids::{
     ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term,
 };
 use log_format::time::Timestamp;
-use projections::plan::lapses::Lapses;
-use projections::plan::stalls::Stalls;
-use projections::read::ReadModels;
+use projections::failover::plan::lapses::Lapses;
+use projections::failover::plan::stalls::Stalls;
+use projections::model::ReadModels;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
@@ -391,7 +391,7 @@ impl Node {
             }
             Input::Status { status, panic_open } => self.peers.set_own_status(*status, panic_open),
             Input::Plan => {
-                let plan = projections::plan::firewall::desired_plan(
+                let plan = projections::protection::firewall::desired_plan(
                     &self.state.read().protection(),
                     self.identity.host,
                     now.wall,

@@ -13,8 +13,9 @@ use consensus::core::membership::{
 };
 use log_format::event::HostRole;
 use log_format::ids::{HostId, Incarnation};
-use projections::decide::{CommandBody, HostState, Member};
-use projections::host_status::DiskState;
+use projections::cluster::host_status::DiskState;
+use projections::cluster::{HostState, Member};
+use projections::model::CommandBody;
 
 use super::submit::refuse;
 use super::{Node, Now, Outcome, Output};

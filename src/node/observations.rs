@@ -21,7 +21,8 @@ use log_format::event::{AttackEvent, AuthFailuresCounted, Sanction, SpoolDropped
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, OriginSequence};
 use log_format::spool::{Priority, SpoolItem, SpoolRecord};
 use log_format::time::Timestamp;
-use projections::decide::{Caller, Command, CommandBody};
+use projections::access::Caller;
+use projections::model::{Command, CommandBody};
 
 use super::outbox::{Observation, Sent, Waiting};
 use super::{Identity, Now, Output, Randomness, wire};

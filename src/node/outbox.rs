@@ -12,7 +12,8 @@ use consensus::core::Ticket;
 use log_format::event::AttackEvent;
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, OriginSequence};
 use log_format::time::Timestamp;
-use projections::decide::{Caller, Command, CommandBody};
+use projections::access::Caller;
+use projections::model::{Command, CommandBody};
 
 use super::observations::{Observations, SEQUENCE_BITS, Spooled};
 use super::{Identity, Now, Outcome, Output, Randomness};

@@ -10,10 +10,11 @@ use consensus::core::Role;
 use log_format::event::Text;
 use log_format::ids::{ClusterId, HostId, Level, LogIndex, Term};
 use log_format::time::Timestamp;
-use projections::decide::{CommandBody, HostState, Model};
-use projections::host_status::{DiskState, HostStatus, Presence};
-use projections::plan::stalls::Progress;
-use projections::plan::watch::VANISHED_AFTER;
+use projections::cluster::HostState;
+use projections::cluster::host_status::{DiskState, HostStatus, Presence};
+use projections::failover::plan::stalls::Progress;
+use projections::failover::plan::watch::VANISHED_AFTER;
+use projections::model::{CommandBody, Model};
 
 use crate::panic_open::Switch;
 

@@ -14,9 +14,8 @@ use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::seal::Seal;
 use log_format::state::Header;
 use log_format::time::Timestamp;
-use projections::decide::CommandBody;
-use projections::plan::firewall;
-use projections::read::ReadModels;
+use projections::model::{CommandBody, ReadModels};
+use projections::protection::firewall;
 
 use crate::seal::repair::Mended;
 use crate::state::{Housekeeping, SaveOrder};

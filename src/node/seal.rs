@@ -22,7 +22,7 @@ use log_format::seal::Seal;
 use log_format::time::Timestamp;
 use log_format::verify;
 use log_format::wal::{self, ConfState};
-use projections::decide::chapters::MAX_ROLLED_UP;
+use projections::cluster::chapters::MAX_ROLLED_UP;
 
 use crate::{CountOrder, SealOrder};
 

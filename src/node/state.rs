@@ -19,9 +19,10 @@ use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::merkle::Hash;
 use log_format::state::{self, Header, Name, Reader, SavedError};
 use log_format::wal::LogEntry;
-use projections::projection::Part;
-use projections::read::ReadModels;
-use projections::saved::{FORM, Forgotten};
+use projections::common::Forgotten;
+use projections::model::ReadModels;
+use projections::model::saved::FORM;
+use projections::protection::Part;
 
 pub use self::start::{Origin, newest_past_state, promote_past_state, restore};
 pub use self::tidy::{Rewrite, tidy};

@@ -11,12 +11,12 @@ use log_format::event::{Event, LogRanAhead, TOO_OLD};
 use log_format::ids::{HostId, LogIndex, Origin, OriginSequence, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
-use projections::decide::{
-    self, Caller, Command, CommandBody, CommandPriority, ComputeCommand, Decision, HOUSEKEEPING,
-    Model, Report, Times,
-};
-use projections::host_status::DiskState;
-use projections::plan::lapses::Leader;
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::cluster::Times;
+use projections::cluster::host_status::DiskState;
+use projections::failover::plan::lapses::Leader;
+use projections::inventory::Report;
+use projections::model::{Command, CommandBody, CommandPriority, ComputeCommand, Decision, Model};
 
 use super::observations::Observations;
 use super::{Node, Now, Outcome, Output, PeerMessage, wire};
@@ -151,7 +151,7 @@ impl Node {
         }
         // This is the last entry that the decision is based on.
         let based_on = speculation.model.applied();
-        let decision = match decide::decide_at(
+        let decision = match projections::model::decide_at(
             &speculation.model,
             command,
             Times {
@@ -582,8 +582,8 @@ impl Node {
 }
 
 /// Builds a refusal that comes from the leader itself, not from the rules.
-pub(super) fn refuse(code: &str, detail: impl Into<decide::RefusalText>) -> Outcome {
-    Outcome::Rejected(decide::Refusal::new(code, detail))
+pub(super) fn refuse(code: &str, detail: impl Into<projections::common::RefusalText>) -> Outcome {
+    Outcome::Rejected(projections::common::Refusal::new(code, detail))
 }
 
 impl Speculation {

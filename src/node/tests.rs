@@ -19,9 +19,11 @@ use log_format::wal::{
     Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Wal,
     WalIdentity, WalOptions, WalSetup,
 };
-use projections::decide::{Caller, CommandBody, Verdict};
-use projections::host_status::{DiskState, HostStatus};
-use projections::projection::Progress;
+use projections::access::Caller;
+use projections::cluster::host_status::{DiskState, HostStatus};
+use projections::model::CommandBody;
+use projections::model::projection::Progress;
+use projections::protection::precedence::Verdict;
 
 use super::*;
 use crate::witness::WitnessKey;

@@ -8,7 +8,7 @@
 use consensus::core::Input as CoreInput;
 use consensus::core::membership::CATCH_UP_ENTRIES;
 use log_format::ids::HostId;
-use projections::decide::RefusalText;
+use projections::common::RefusalText;
 
 use super::submit::{Requester, refuse};
 use super::{Node, Now, Outcome, Output};

@@ -21,7 +21,10 @@ use log_format::ids::{
     ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence,
 };
 use log_format::time::Timestamp;
-use projections::decide::{BlockItem, Caller, Command, CommandBody, Refusal, Unprobed};
+use projections::access::Caller;
+use projections::common::{Refusal, Unprobed};
+use projections::model::{Command, CommandBody};
+use projections::protection::BlockItem;
 use protobuf::{Message, SingularPtrField};
 use thiserror::Error;
 
@@ -617,7 +620,7 @@ mod tests {
         HostSwitched, NoteKind, NoteObserved, Rule, SealWitnessed, SharedFile, SpoolDropped,
     };
     use log_format::ids::{CredentialId, JoinTokenId};
-    use projections::decide::{Expiry, ListItem};
+    use projections::protection::{Expiry, ListItem};
 
     use super::*;
 

@@ -38,11 +38,11 @@ const TARGETS: [Target; 7] = [
         without_count(engines::fuzzing::export, bytes)
     }),
     ("manifest", |bytes| {
-        Some(projections::plan::fuzzing::manifest(bytes))
+        Some(projections::model::fuzzing::manifest(bytes))
     }),
     ("ova", |bytes| without_count(engines::fuzzing::ova, bytes)),
     ("site", |bytes| {
-        Some(projections::plan::fuzzing::site(bytes))
+        Some(projections::model::fuzzing::site(bytes))
     }),
 ];
 

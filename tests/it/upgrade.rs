@@ -17,7 +17,8 @@ use log_format::event::{
 };
 use log_format::ids::{CommandId, HostId, LogIndex, TaskId};
 use log_format::verify::{self, LogView};
-use projections::decide::{Model, Task};
+use projections::inventory::Task;
+use projections::model::Model;
 
 use crate::cluster::free_address;
 use crate::support::{KilledOnDrop, Scratch, output_of, wait_until};

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use projections::decide::normalise_email;
+use projections::common::normalise_email;
 use tokio::time::Instant;
 
 use super::digest;

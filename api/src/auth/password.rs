@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use argon2::Argon2;
-use projections::decide::{to_nfc, unicode_forms};
+use projections::common::{to_nfc, unicode_forms};
 use subtle::ConstantTimeEq;
 use tokio::sync::Semaphore;
 

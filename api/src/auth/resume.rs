@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use log_format::event::{CredentialKind, HostRole};
 use log_format::ids::{CredentialId, HostId};
-use projections::decide::rate_limited_customers;
-use projections::read::ReadModels;
+use projections::access::rate_limited_customers;
+use projections::model::ReadModels;
 
 use super::LoginSession;
 use crate::app::App;

@@ -12,7 +12,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use log_format::event::{CredentialKind, SignedIn};
 use log_format::ids::{CredentialId, HostId};
 use log_format::time::Timestamp;
-use projections::decide::MAX_SESSIONS;
+use projections::access::MAX_SESSIONS;
 use tokio::time::Instant;
 
 use super::secret::digest;

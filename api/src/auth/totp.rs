@@ -3,7 +3,7 @@
 use data_encoding::BASE32_NOPAD;
 use log_format::time::Timestamp;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use projections::decide::totp_step;
+use projections::access::totp_step;
 use ring::hmac;
 use subtle::ConstantTimeEq;
 

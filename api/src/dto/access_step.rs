@@ -1,7 +1,7 @@
 //! Why a user may do something, or may not.
 
 use api_types::access::{AccessCode, AccessCondition, AccessExplained, AccessStep, AccessValues};
-use projections::decide::{AccessFinding, AccessQuestion};
+use projections::access::{AccessFinding, AccessQuestion};
 
 pub(crate) fn access_explanation(
     question: AccessQuestion<'_>,

@@ -6,10 +6,10 @@ use api_types::compute::ServerName;
 use log_format::event::{self, Privilege, Severity, SubjectKind};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
-use projections::alerts::{
-    Affected, AlertKind, FailoverOutcome, affected_servers, alert_sentence, headline,
-};
-use projections::decide::Rights;
+use projections::access::Rights;
+use projections::alerts::{Affected, affected_servers, alert_sentence, headline};
+use projections::common::AlertKind;
+use projections::failover::FailoverOutcome;
 
 use super::compute::{ComputeView, escape_for_display};
 

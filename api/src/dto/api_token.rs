@@ -5,7 +5,8 @@ use std::time::Duration;
 use api_types::access::{self, PostApiToken, TokenUse};
 use log_format::event::TokenRestrictions;
 use log_format::time::Timestamp;
-use projections::decide::{ApiToken, User, short_name};
+use projections::access::{ApiToken, User};
+use projections::common::short_name;
 
 use super::list_entry::parse_network;
 use super::shown;

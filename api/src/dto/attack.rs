@@ -4,8 +4,8 @@ use api_types::Time;
 pub(crate) use api_types::cluster::HostName;
 use api_types::protection::{Attack, AttackSource};
 use log_format::ids::HostId;
-use projections::decide::Endpoints;
-use projections::read::{AttackContext, AttackRow, SourceRow};
+use projections::inventory::Endpoints;
+use projections::protection::{AttackContext, AttackRow, SourceRow};
 
 use super::endpoint::EndpointLabel;
 use super::shown;

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use api_types::protection::{self, BacktestCounts, Backtested, BacktestedSource};
 use log_format::time::Timestamp;
-use projections::backtest::{Backtest, Change, Difference, Penalties, Penalty};
+use projections::model::backtest::{Backtest, Change, Difference, Penalties, Penalty};
 
 use super::block::address_text;
 

@@ -12,8 +12,8 @@ use log_format::event::{
 };
 use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
-use projections::host_status::FirewallMode;
-use projections::read::{AttackReason, DenylistRow, Reason, attacker_user_agent};
+use projections::cluster::host_status::FirewallMode;
+use projections::protection::{AttackReason, DenylistRow, Reason, attacker_user_agent};
 
 use super::shown;
 use crate::ports::ClusterView;

@@ -33,8 +33,10 @@ mod usage;
 
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
-pub use projections::read::escape_for_display;
-pub(crate) use projections::read::{hosts_for_servers, is_former_host, site_of};
+pub use projections::common::escape_for_display;
+pub(crate) use projections::alerts::hosts_for_servers;
+pub(crate) use projections::copies::site_of;
+pub(crate) use projections::failover::is_former_host;
 
 pub(crate) use self::customer::{
     customer_address, customer_block, customer_countries, customer_list_entry, forgotten_line,
@@ -57,8 +59,9 @@ use engine_protocol::{FailureSentence, Progress, Recognised};
 use log_format::event::{self};
 use log_format::ids::{HostId, TaskId};
 use log_format::time::Timestamp;
-use projections::decide::RefusalText;
-use projections::read::{Hosting, ReadModels};
+use projections::alerts::Hosting;
+use projections::common::RefusalText;
+use projections::model::ReadModels;
 
 use crate::ports::HostHealth;
 

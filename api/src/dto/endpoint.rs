@@ -5,17 +5,17 @@ use std::net::IpAddr;
 use api_types::protection::{Endpoint, OwnServer};
 use ipnet::IpNet;
 use log_format::event::Text;
-use projections::decide;
+
 
 use super::block::{actor_name, address_text};
 use super::shown;
 
 /// A network and the endpoint that names it.
-type EndpointEntry<'a> = (IpNet, &'a decide::Endpoint);
+type EndpointEntry<'a> = (IpNet, &'a projections::inventory::Endpoint);
 
 pub(crate) fn endpoint(entry: EndpointEntry<'_>) -> Endpoint {
     let (network, endpoint) = entry;
-    let decide::Endpoint {
+    let projections::inventory::Endpoint {
         name,
         customer_label: customer,
         by,
@@ -42,7 +42,7 @@ pub(crate) struct EndpointLabel {
 }
 
 impl EndpointLabel {
-    pub(crate) fn new(endpoint: Option<&decide::Endpoint>) -> Self {
+    pub(crate) fn new(endpoint: Option<&projections::inventory::Endpoint>) -> Self {
         let text = |text| Some(shown(text)).filter(|text| !text.is_empty());
         endpoint.map_or_else(Self::default, |endpoint| Self {
             name: text(&endpoint.name),
@@ -51,7 +51,7 @@ impl EndpointLabel {
     }
 }
 
-pub(crate) fn own_server(address: IpAddr, server: &decide::Server) -> OwnServer {
+pub(crate) fn own_server(address: IpAddr, server: &projections::inventory::Server) -> OwnServer {
     OwnServer {
         name: shown(&Text::new(server.profile.name.as_bytes())),
         address: address.to_string(),

@@ -8,7 +8,8 @@ use api_types::cluster::{
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{AccessEvent, Class, Event, EventSubject, Field, Value};
 use log_format::ids::LogIndex;
-use projections::read::{ReadModels, actor_name, escape_for_display};
+use projections::common::{actor_name, escape_for_display};
+use projections::model::ReadModels;
 
 use super::shown;
 

@@ -7,9 +7,9 @@ use api_types::protection::{
 };
 use log_format::event::NoteObserved;
 use log_format::ids::HostId;
-use projections::decide::Verdict;
-use projections::decide::precedence::{Passed, Step};
-use projections::read::{self, AllowedRow, MAX_SHOWN, NoteRow, PanicOpened, ReadModels};
+use projections::model::ReadModels;
+use projections::protection::precedence::{Passed, Step, Verdict};
+use projections::protection::{AllowedRow, MAX_SHOWN, NoteRow, PanicOpened};
 
 use super::attack::{attack, host_name};
 use super::block::{BlockContext, BlockData, actor_name, address_text, block};
@@ -51,7 +51,7 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
 /// Converts an explanation for the API. `exemption` (the exempt network that holds the address) and
 /// `listings` (the feeds that list it) come from this host, not from the log.
 pub(crate) fn explanation(
-    explanation: &read::Explanation<'_>,
+    explanation: &projections::protection::Explanation<'_>,
     exemption: Option<ExemptNetwork>,
     listings: FeedListings,
     views: &ReadModels,
@@ -175,7 +175,7 @@ pub(crate) fn note(row: &NoteRow, view: &ClusterView) -> Note {
 
 /// The explanation for the whole cluster, then what is special about this host.
 fn sentence(
-    explanation: &read::Explanation<'_>,
+    explanation: &projections::protection::Explanation<'_>,
     exemption: Option<&ExemptNetwork>,
     listings: &FeedListings,
 ) -> String {

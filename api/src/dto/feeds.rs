@@ -5,18 +5,17 @@ use api_types::protection::{Feed, FeedFailure, FeedFile};
 use log_format::event::Text;
 use log_format::readers::without_secrets;
 use log_format::time::Timestamp;
-use projections::decide;
-use projections::url::shortened;
+use projections::common::url::shortened;
 
 use super::block::actor_name;
 use super::shown;
 
 /// A feed's name and the feed.
-type FeedEntry<'a> = (&'a Text, &'a decide::Feed);
+type FeedEntry<'a> = (&'a Text, &'a projections::lists::Feed);
 
 pub(crate) fn feed(entry: FeedEntry<'_>, now: Timestamp) -> Feed {
     let (name, feed) = entry;
-    let file = |file: &decide::FeedFile| FeedFile {
+    let file = |file: &projections::lists::FeedFile| FeedFile {
         entries: file.entries,
         left_out: file.left_out,
         at: file.at.into(),

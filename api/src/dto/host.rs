@@ -9,11 +9,8 @@ use api_types::cluster::{
 };
 use api_types::protection::Protection;
 use log_format::ids::{HostId, LogIndex};
-use projections::decide::Exclusion;
-use projections::host_status::{
-    self, FirewallStatus, GeoStatus, HostStatus, ReportsStatus, SensorStatus,
-};
-use projections::read::SystemTest;
+use projections::cluster::host_status::{FirewallStatus, GeoStatus, HostStatus, ReportsStatus, SensorStatus};
+use projections::cluster::{Exclusion, SystemTest, host_status};
 
 use super::block::actor_name;
 use super::compute::ComputeView;

@@ -1,8 +1,8 @@
 //! The known sources of telephone systems.
 
 use api_types::protection::Standing;
-use projections::decide::{Endpoints, KnownSourceRemoval, KnownSourceState};
-use projections::read::KnownSourceRow;
+use projections::inventory::Endpoints;
+use projections::protection::{KnownSourceRemoval, KnownSourceRow, KnownSourceState};
 
 use super::block::actor_name;
 use super::endpoint::EndpointLabel;

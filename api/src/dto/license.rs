@@ -2,9 +2,9 @@
 
 use api_types::cluster::{License, Licensing};
 use log_format::time::Timestamp;
-use projections::decide::{self, HostState};
-use projections::license::fingerprint;
-use projections::read::ReadModels;
+use projections::cluster::HostState;
+use projections::common::fingerprint;
+use projections::model::ReadModels;
 
 use super::block::actor_name;
 use super::shown;
@@ -26,8 +26,8 @@ pub(crate) fn licensing(views: &ReadModels, now: Timestamp) -> Licensing {
     }
 }
 
-fn license_response(license: &decide::License, now: Timestamp) -> License {
-    let decide::License {
+fn license_response(license: &projections::cluster::License, now: Timestamp) -> License {
+    let projections::cluster::License {
         terms,
         applied_at,
         by,

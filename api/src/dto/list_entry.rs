@@ -7,8 +7,7 @@ use api_types::protection::{self, Imported, LeftOut, LeftOutKind, Listed, PostIt
 use ipnet::IpNet;
 use log_format::event::Text;
 use log_format::time::Timestamp;
-use projections::decide::{Expiry, ListItem};
-use projections::read::{ListRow, Shadow};
+use projections::protection::{Expiry, ListItem, ListRow, Shadow};
 
 use super::block::{actor_name, address_text};
 use crate::error::ApiError;
@@ -125,5 +124,5 @@ pub(crate) fn try_parse_network(text: &str) -> Option<IpNet> {
         .parse()
         .or_else(|_| text.parse::<IpAddr>().map(IpNet::from))
         .ok()?;
-    Some(projections::canonical_network(network))
+    Some(projections::common::canonical_network(network))
 }

@@ -11,9 +11,8 @@ use log_format::event::{
     ReleaseCause,
 };
 use log_format::ids::{LogIndex, Position};
-use projections::decide::Endpoints;
-use projections::read::AttackContext;
-use projections::read::AttackRow;
+use projections::inventory::Endpoints;
+use projections::protection::{AttackContext, AttackRow};
 use serde::Serialize;
 
 use super::attack::attack;

@@ -2,10 +2,10 @@
 
 use api_types::cluster::JoinToken;
 use log_format::ids::JoinTokenId;
-use projections::decide;
 
-pub(crate) fn join_token(token: JoinTokenId, open: decide::JoinToken) -> JoinToken {
-    let decide::JoinToken {
+
+pub(crate) fn join_token(token: JoinTokenId, open: projections::cluster::JoinToken) -> JoinToken {
+    let projections::cluster::JoinToken {
         verifier: _,
         role,
         expires,

@@ -3,8 +3,8 @@
 pub(crate) use api_types::List;
 pub(crate) use api_types::cluster::Behind;
 use log_format::event::AttackKind;
-use projections::decide::{quoted, to_nfc};
-use projections::read::{Page, SortOrder};
+use projections::common::{Page, quoted, to_nfc};
+use projections::protection::SortOrder;
 
 use crate::error::ApiError;
 

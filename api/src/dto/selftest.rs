@@ -3,7 +3,7 @@
 use api_types::Time;
 use api_types::protection::{self, SelfTest};
 use log_format::ids::HostId;
-use projections::host_status::{ProtectionTest, TestedSystem};
+use projections::cluster::host_status::{ProtectionTest, TestedSystem};
 
 pub(crate) fn self_test(host: HostId, test: ProtectionTest) -> SelfTest {
     let ProtectionTest {

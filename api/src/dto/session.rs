@@ -4,7 +4,7 @@ use api_types::access::OpenSession;
 use api_types::cluster::HostName;
 use log_format::event::SignedIn;
 use log_format::ids::CredentialId;
-use projections::read::HostsView;
+use projections::cluster::HostsView;
 
 use super::block::actor_name;
 use super::shown;

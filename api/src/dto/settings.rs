@@ -10,8 +10,8 @@ use log_format::event::{
     SettingChange, Text,
 };
 use log_format::time::Timestamp;
-use projections::decide::{Preset, Settings};
-use projections::url::{WebUrl, shortened};
+use projections::cluster::{Preset, Settings};
+use projections::common::url::{WebUrl, shortened};
 use serde_json::{Map, Value};
 
 use crate::error::{ApiError, Code};
@@ -282,7 +282,7 @@ fn parse_geo(
     })?;
     let country = |code: &String| {
         let unknown =
-            || ApiError::invalid_field("geo.countries", projections::invalid_country_message(code));
+            || ApiError::invalid_field("geo.countries", projections::common::invalid_country_message(code));
         Country::read(code).ok_or_else(unknown)
     };
     let countries = countries

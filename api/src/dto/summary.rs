@@ -3,9 +3,9 @@
 use api_types::cluster::{AttackTotals, BlockedNow, Summary};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::read::{
-    self, AttackFilter, AttackOrder, DenylistCounts, KindCount, Page, ReadModels,
-};
+use projections::common::Page;
+use projections::model::ReadModels;
+use projections::protection::{AttackFilter, AttackOrder, DenylistCounts, KindCount};
 
 use super::attack::attack;
 use super::block::{BlockContext, BlockData, block};
@@ -17,7 +17,7 @@ pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp)
         threshold: settings.block_threshold,
         view: cluster,
     };
-    let read::Summary {
+    let projections::protection::Summary {
         last_hour,
         last_day,
         kept,

@@ -3,9 +3,8 @@
 use api_types::access::{self, Me, PostUser, SecondFactor};
 use log_format::event::{Privilege, Profile, UserStatus};
 use log_format::time::Timestamp;
-use projections::decide::{
-    Accounts, OWN_SYSTEM_PRIVILEGES, Rights, User, normalise_email, normalise_name,
-};
+use projections::access::{Accounts, OWN_SYSTEM_PRIVILEGES, Rights, User};
+use projections::common::{normalise_email, normalise_name};
 
 use crate::error::ApiError;
 
@@ -81,7 +80,7 @@ pub(crate) fn updated_profile(form: &PostUser, old: Profile) -> Result<Profile, 
         customers: form.customers.as_ref().map_or(old.customers, |names| {
             names
                 .iter()
-                .map(|name| projections::decide::short_name(name))
+                .map(|name| projections::common::short_name(name))
                 .collect()
         }),
         first_name: text(&form.first_name, old.first_name),

@@ -1,6 +1,6 @@
 //! The metrics of alerts.
 
-use projections::alerts;
+
 
 use super::{Exposition, Kind, escaped};
 use crate::app::App;
@@ -18,7 +18,7 @@ pub(super) fn exposition(app: &App) -> String {
         "palisade_alert",
         "Always 1 for each open alert of the cluster.",
     );
-    for alert in alerts::open_alerts(
+    for alert in projections::alerts::open_alerts(
         &views,
         &cluster,
         &BackgroundTaskView::failing(&background_tasks),

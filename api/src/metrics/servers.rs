@@ -22,7 +22,7 @@ struct ServerMetrics<'a> {
     backup_age: Option<u64>,
     is_copy_late: Option<bool>,
     /// This month's downtime, and the time for which the server has been in service.
-    month: (projections::decide::Downtime, std::time::Duration),
+    month: (projections::servers::Downtime, std::time::Duration),
 }
 
 impl ServerMetrics<'_> {

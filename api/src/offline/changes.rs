@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use log_format::time::Timestamp;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 

@@ -1,9 +1,8 @@
 //! The views of servers, alerts and users, as the API shows their past to the provider.
 
 use log_format::time::Timestamp;
-use projections::alerts;
-use projections::decide::Rights;
-use projections::read::ReadModels;
+use projections::access::Rights;
+use projections::model::ReadModels;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -48,7 +47,7 @@ pub(super) fn view(
         })),
         "points" => list_json(compute.inventory().points().map(|point| compute_view.point(point))),
         "alerts" => list_json(
-            alerts::recorded_alerts(views)
+            projections::alerts::recorded_alerts(views)
                 .iter()
                 .map(|alert| compute_view.alert(alert, None, &rights, |_| true)),
         ),

@@ -3,7 +3,7 @@
 use api_types::access::Problem;
 use api_types::routes::{self, AddSchema};
 use log_format::event::Kind;
-use projections::mail_text::EXAMPLES;
+use projections::alerts::EXAMPLES;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
 use schemars::{Schema, SchemaGenerator};

@@ -5,8 +5,9 @@ use std::fmt;
 use ipnet::IpNet;
 use log_format::event::{RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
-use projections::projection::Progress;
-use projections::read::{LocalFacts, ReadModels};
+use projections::model::ReadModels;
+use projections::model::projection::Progress;
+use projections::protection::LocalFacts;
 
 /// A feed that lists an address.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use log_format::event::SharedFile;
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
-use projections::decide::Refusal;
+use projections::common::Refusal;
 use thiserror::Error;
 
 /// The requested action on a protection self-test.

@@ -2,8 +2,8 @@
 
 use futures_util::future::BoxFuture;
 use log_format::event::MailServer;
-use projections::decide::Message;
-use projections::mail_text::RenderedMail;
+use projections::alerts::RenderedMail;
+use projections::mail::Message;
 
 /// The purpose for which the mail server's password is sealed.
 pub const MAIL_PASSWORD: &str = "password of the mail server";

@@ -9,7 +9,7 @@ use ipnet::IpNet;
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 pub use projections::alerts::ServerCondition;
-use projections::decide::RecordedSystem;
+use projections::customers::RecordedSystem;
 use serde::{Deserialize, Serialize};
 
 use crate::dto::compute::{

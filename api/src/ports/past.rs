@@ -6,8 +6,10 @@ use std::time::Duration;
 use log_format::envelope::Envelope;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::backtest::Backtest;
-use projections::read::{EntryFilter, ReadModels, SortOrder};
+use projections::audit::EntryFilter;
+use projections::model::ReadModels;
+use projections::model::backtest::Backtest;
+use projections::protection::SortOrder;
 use thiserror::Error;
 
 /// A position in the log.

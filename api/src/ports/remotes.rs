@@ -5,7 +5,7 @@ use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, PoolRef, Problem, Rate, Sealed};
 use log_format::ids::{ClusterId, HostId, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
-use projections::decide::Pairing;
+use projections::sites::Pairing;
 use serde::{Deserialize, Serialize};
 
 /// The purpose for which the JSON of [`engine_protocol::RepositorySecrets`] is sealed.

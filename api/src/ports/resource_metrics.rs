@@ -6,8 +6,8 @@ use std::sync::Arc;
 pub use api_types::compute::HistoryStep;
 use futures_util::future::BoxFuture;
 use log_format::ids::{HostId, ServerId};
-use projections::plan::meter::OpenDays;
-use projections::readiness::HostMemory;
+use projections::alerts::readiness_report::HostMemory;
+use projections::customers::meter::OpenDays;
 
 use crate::dto::compute::{HostLoad, ServerFigures};
 

@@ -9,9 +9,9 @@ use api_types::routes::{self, AlertListQuery, JsonBody, UrlQuery};
 use http::StatusCode;
 use log_format::event::{Alert, AlertDismissed, AlertSilenced, SubjectKind};
 use log_format::ids::{HostId, ServerId};
-use projections::alerts::{self, AlertKind};
-use projections::decide::{CommandBody, Refused, Rights, quoted};
-use projections::read::ReadModels;
+use projections::access::Rights;
+use projections::common::{AlertKind, Refused, quoted};
+use projections::model::{CommandBody, ReadModels};
 
 use super::call::Call;
 use super::compute::readiness::as_parameter_error;
@@ -110,8 +110,8 @@ async fn list(
             servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
         let open = match context.past() {
             _ if ended => Vec::new(),
-            Some(past) => alerts::recorded_alerts(past),
-            None => alerts::open_alerts_about(
+            Some(past) => projections::alerts::recorded_alerts(past),
+            None => projections::alerts::open_alerts_about(
                 views,
                 &cluster,
                 &BackgroundTaskView::failing(&background_tasks),
@@ -197,7 +197,7 @@ fn find_path_alert(call: &Call) -> Result<(String, String), ApiError> {
     let mut found = {
         let views = reads.views();
         let compute_view = ComputeView::new(&views, now);
-        let open = alerts::open_alerts(
+        let open = projections::alerts::open_alerts(
             &views,
             &cluster,
             &BackgroundTaskView::failing(&background_tasks),

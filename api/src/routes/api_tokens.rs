@@ -6,7 +6,9 @@ use api_types::access::{self, ApiTokenList, PostApiToken, Written};
 use api_types::routes::{self, JsonBody, TokenListQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{ApiTokenCreated, ApiTokensRevoked};
-use projections::decide::{CommandBody, MAX_API_TOKENS, Refused, User};
+use projections::access::User;
+use projections::common::{MAX_API_TOKENS, Refused};
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

@@ -2,8 +2,8 @@
 
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::decide::Endpoints;
-use projections::read::{AttackContext, AttackFilter, AttackLog, KnownNames};
+use projections::inventory::Endpoints;
+use projections::protection::{AttackContext, AttackFilter, AttackLog, KnownNames};
 use serde::Deserialize;
 
 use super::call::Call;
@@ -40,7 +40,7 @@ impl AttackQuery {
     /// Begins a read of attacks. A customer reads only the present, since an address may have
     /// belonged to another customer in the past, and since rebuilding a past state is expensive.
     pub(super) async fn begin_read(call: &mut Call) -> Result<ReadContext, ApiError> {
-        if call.rights()?.has_access_to(projections::decide::SYSTEM) {
+        if call.rights()?.has_access_to(projections::access::SYSTEM) {
             return ReadContext::begin(call).await;
         }
         ReadContext::begin_present_only(
@@ -75,7 +75,7 @@ impl AttackQuery {
         let rights = call.rights()?;
         let is_own = |name: &str| rights.has_access_to(name);
         let (attacks, (endpoints, systems, attack_context), applied) = context.view(|views| {
-            let visible = match rights.has_access_to(projections::decide::SYSTEM) {
+            let visible = match rights.has_access_to(projections::access::SYSTEM) {
                 true => (views.endpoints.clone(), None, views.attack_context.clone()),
                 false => (
                     views.owners().endpoints(is_own),

@@ -3,7 +3,8 @@
 use api_types::List;
 use api_types::protection::{Attack, AttackSource};
 use api_types::routes::{self, AttackExportQuery, AttackListQuery, PageQuery, UrlQuery};
-use projections::read::{AttackOrder, Found};
+use projections::common::Found;
+use projections::protection::AttackOrder;
 use warp::reply::Response;
 
 use super::attack_query::AttackQuery;

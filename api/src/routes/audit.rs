@@ -9,8 +9,8 @@ use http::StatusCode;
 use log_format::event::{Actor, AuditRetentionSet, OldEventsExpire};
 use log_format::ids::LogIndex;
 use projections::audit::{Found, Query};
-use projections::decide::CommandBody;
-use projections::read::SortOrder;
+use projections::model::CommandBody;
+use projections::protection::SortOrder;
 
 use super::call::Call;
 use super::read_context::ReadContext;

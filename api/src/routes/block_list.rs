@@ -10,10 +10,9 @@ use api_types::routes::{self, BlockListQuery, PageQuery, UrlQuery};
 use ipnet::IpNet;
 use log_format::event::{AttackKind, Country, Sanction};
 use log_format::ids::LogIndex;
-use projections::read::{
-    BlockKey, BlockSearch, DenylistQuery, DenylistSort, Found, Page, ReadModels, SortOrder,
-    TextFilter, page_of,
-};
+use projections::common::{Found, Page, TextFilter};
+use projections::model::ReadModels;
+use projections::protection::{BlockKey, BlockSearch, DenylistQuery, DenylistSort, SortOrder, page_of};
 
 use super::call::Call;
 use super::read_context::ReadContext;
@@ -115,7 +114,7 @@ fn parse_country(code: Option<&str>) -> Result<Option<Country>, ApiError> {
         return Ok(None);
     };
     let unknown =
-        || ApiError::invalid_parameter("country", projections::invalid_country_message(code));
+        || ApiError::invalid_parameter("country", projections::common::invalid_country_message(code));
     Country::read(code).map(Some).ok_or_else(unknown)
 }
 

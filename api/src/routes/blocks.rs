@@ -13,8 +13,9 @@ use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, DenylistEvent, Event};
 use log_format::ids::LogIndex;
-use projections::decide::{BlockItem, CommandBody, block_id};
-use projections::read::{EntryFilter, SortOrder};
+use projections::audit::EntryFilter;
+use projections::model::CommandBody;
+use projections::protection::{BlockItem, SortOrder, block_id};
 
 use super::call::Call;
 use super::respond::Reply;

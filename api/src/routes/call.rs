@@ -7,7 +7,8 @@ use api_types::routes::{JsonBody, RouteInfo, UrlQuery};
 use bytes::Bytes;
 use log_format::event::{Actor, CredentialKind, HttpRequest, Privilege};
 use log_format::ids::LogIndex;
-use projections::decide::{Caller, CommandBody, Rights};
+use projections::access::{Caller, Rights};
+use projections::model::CommandBody;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -257,7 +258,7 @@ impl Call {
         if route.is_by_customer
             && let Some(value) = self.take_parameter("partition")
         {
-            let name = projections::decide::short_name(&value);
+            let name = projections::common::short_name(&value);
             let exists = self.app.ports.reads.views().accounts.has_customer(&name);
             let rights = self.rights()?;
             let rights = if exists {
@@ -265,7 +266,7 @@ impl Call {
             } else {
                 None
             };
-            let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
+            let rights = rights.ok_or(projections::common::Refused::NotFound("customer", name))?;
             self.caller = self
                 .caller
                 .take()

@@ -60,9 +60,11 @@ use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::ids::{HostId, LogIndex, RecoveryPointId, ServerId, TaskId};
-use projections::decide::RefusalText;
-use projections::decide::{CommandBody, ComputeCommand, HostState, Refused, Rights, Task, quoted};
-use projections::read::{Page, ReadModels};
+use projections::access::Rights;
+use projections::cluster::HostState;
+use projections::common::{Page, RefusalText, Refused, quoted};
+use projections::inventory::Task;
+use projections::model::{CommandBody, ComputeCommand, ReadModels};
 
 use super::call::Call;
 use super::respond::{self, Reply};
@@ -314,8 +316,8 @@ impl Call {
 }
 
 /// Whether a server has reached its desired power state, or has failed to.
-fn has_settled_power_state(views: &ReadModels, server: &projections::decide::Server) -> bool {
-    use projections::decide::ServerPhase::{Failed, Running, Stopped};
+fn has_settled_power_state(views: &ReadModels, server: &projections::inventory::Server) -> bool {
+    use projections::inventory::ServerPhase::{Failed, Running, Stopped};
     matches!(views.compute.inventory().state_of(server), Running | Stopped | Failed)
 }
 

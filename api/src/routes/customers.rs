@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use api_types::compute::{Customer, CustomerCounts, CustomerList, Health, HealthState};
 use api_types::routes::{self, CustomerListQuery, UrlQuery};
 use log_format::event::Privilege;
-use projections::decide::Rights;
-use projections::read::SortOrder;
+use projections::access::Rights;
+use projections::protection::SortOrder;
 
 use super::call::Call;
 use super::compute::phones::FetchedHealth;

@@ -9,7 +9,7 @@ use http::header::{AUTHORIZATION, ETAG};
 use log_format::event::{
     CallerIdentified, ChangeRequested, HttpRequest, RequestNoted, Text, TokenUse,
 };
-use projections::decide::User;
+use projections::access::User;
 use warp::reply::Response;
 
 use super::call::{Call, PathValues};

@@ -10,8 +10,9 @@ use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{EndpointNamed, EndpointUnnamed};
 use log_format::ids::LogIndex;
-use projections::decide::CommandBody;
-use projections::read::{EndpointQuery, EndpointSort, TextFilter};
+use projections::common::TextFilter;
+use projections::model::CommandBody;
+use projections::protection::{EndpointQuery, EndpointSort};
 
 use super::call::Call;
 use super::compute::phones::fetch_health;

@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 use log_format::event::Kind;
 use log_format::ids::{CommandId, HostId, ServerId, TaskId};
-use projections::decide::{Refused, Rights, SYSTEM, quoted, short_name};
-use projections::read::{EntryFilter, ReadModels};
-use projections::subjects::WantedSubject;
+use projections::access::{Rights, SYSTEM};
+use projections::audit::EntryFilter;
+use projections::audit::subjects::WantedSubject;
+use projections::common::{Refused, quoted, short_name};
+use projections::model::ReadModels;
 
 use super::call::Call;
 use crate::dto::list_entry::try_parse_network;

@@ -4,8 +4,7 @@ use std::net::IpAddr;
 
 use api_types::protection::Explanation;
 use api_types::routes::{self, ExplainAddressQuery, UrlQuery};
-use projections::read::CustomerView;
-use projections::read::LocalFacts;
+use projections::protection::{CustomerView, LocalFacts};
 
 use super::blocks::parse_address;
 use super::call::Call;

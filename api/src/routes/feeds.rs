@@ -6,7 +6,8 @@ use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use http::header::{ETAG, HeaderValue};
 use log_format::event::{FeedEvent, FeedSubscribed, FeedUnsubscribed, RuleMode};
-use projections::decide::{CommandBody, USUAL_FEED_SECONDS};
+use projections::lists::USUAL_FEED_SECONDS;
+use projections::model::CommandBody;
 use sha2::{Digest, Sha256};
 use warp::reply::Response;
 

@@ -6,7 +6,7 @@ use api_types::protection::{Geo, GeoChosen};
 use api_types::routes::{self, GeoUpdateQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::GeoDatabaseChosen;
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

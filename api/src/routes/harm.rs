@@ -11,9 +11,11 @@ use log_format::event::{
     AddressList, CallRetention, Dataset, HealthCheckSetting, InboundPorts, KnownSource, PortRange,
 };
 use log_format::time::Timestamp;
-use projections::decide::precedence::names_one_address;
-use projections::decide::{KnownSourceState, RetentionChange, Server, ServerPhase};
-use projections::read::ReadModels;
+use projections::customers::RetentionChange;
+use projections::inventory::{Server, ServerPhase};
+use projections::model::ReadModels;
+use projections::protection::KnownSourceState;
+use projections::protection::precedence::names_one_address;
 
 use crate::dto::compute::protocol_of_visit;
 use crate::error::{ApiError, Code};

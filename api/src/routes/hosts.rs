@@ -5,7 +5,8 @@ use api_types::cluster::{Cluster, Host, PutHostMode};
 use api_types::routes::{self, ClusterQuery, JsonBody, UrlQuery};
 use http::StatusCode;
 use log_format::event::HostModeSet;
-use projections::decide::{CommandBody, HostState};
+use projections::cluster::HostState;
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::membership::parse_host;

@@ -15,9 +15,10 @@ use api_types::routes::{self, ListExportQuery, ListImportQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{AddressList, Text};
 use log_format::time::Timestamp;
-use projections::decide::precedence::names_one_address;
-use projections::decide::{CommandBody, Expiry, ListItem, MAX_BLOCK_SECONDS, MAX_LISTED};
-use projections::read::ReadModels;
+use projections::cluster::MAX_BLOCK_SECONDS;
+use projections::model::{CommandBody, ReadModels};
+use projections::protection::precedence::names_one_address;
+use projections::protection::{Expiry, ListItem, MAX_LISTED};
 use sha2::{Digest, Sha256};
 use warp::reply::Response;
 

@@ -6,8 +6,9 @@ use api_types::cluster::{FetchLicense, LicenseApplied, Licensing, PutLicense};
 use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{self, LicenseEvent, LicenseRemoved};
-use projections::decide::{CommandBody, Rejection};
-use projections::license::{LicenseFile, LicenseRefused, read_key};
+use projections::cluster::license_file::{LicenseFile, read_key};
+use projections::common::{LicenseRefused, Rejection};
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

@@ -10,10 +10,9 @@ use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::AddressList;
 use log_format::ids::LogIndex;
-use projections::decide::{CommandBody, Expiry, ListItem, MAX_BATCH};
-use projections::read::{
-    Found, ListQuery, ListRow, ListSearch, ListSort, ListSource, ReadModels, TextFilter, page_of,
-};
+use projections::common::{Found, TextFilter};
+use projections::model::{CommandBody, ReadModels};
+use projections::protection::{Expiry, ListItem, ListQuery, ListRow, ListSearch, ListSort, ListSource, MAX_BATCH, page_of};
 
 use super::call::Call;
 use super::read_context::ReadContext;

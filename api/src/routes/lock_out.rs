@@ -8,7 +8,7 @@ use api_types::protection::OwnServer;
 use ipnet::IpNet;
 use log_format::event::AddressList;
 use log_format::time::Timestamp;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use crate::dto::endpoint::own_server;
 use crate::error::{ApiError, Code};

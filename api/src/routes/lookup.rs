@@ -2,7 +2,8 @@
 
 use log_format::event::{AccountEvent, ApiTokenId, Role};
 use log_format::ids::UserId;
-use projections::decide::{Accounts, ApiToken, Refused, User, normalise_name};
+use projections::access::{Accounts, ApiToken, User};
+use projections::common::{Refused, normalise_name};
 
 use super::call::Call;
 use crate::auth::api_token::before_token;

@@ -10,9 +10,11 @@ use log_format::event::{
     Encryption, Feature, LoginMailOrdered, MailOauth, MailServer, MailServerSet, MailTestRefused,
     MailTested, OauthProvider,
 };
-use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
-use projections::mail_secret::GoogleSecret;
-use projections::mail_text::{DayOfAttacks, EXAMPLES, RenderedMail, Writer};
+use projections::alerts::{DayOfAttacks, EXAMPLES, RenderedMail, Writer};
+use projections::common::{Calendar, Day, Refused};
+use projections::mail::check_address;
+use projections::mail::google_secret::GoogleSecret;
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::respond::{self, Reply};

@@ -7,7 +7,9 @@ use api_types::access::{
 use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{Factor, PasswordSet, TotpEnrolled, TotpRemoved};
-use projections::decide::{CommandBody, Refused, User};
+use projections::access::User;
+use projections::common::Refused;
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::respond::{self, Reply};

@@ -6,7 +6,7 @@ use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event;
 use log_format::ids::{HostId, JoinTokenId};
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

@@ -8,7 +8,10 @@ use log_format::event::{
     AlertMailsChosen, MailChoice, MailChosen, Notifications, NotificationsSet, Privilege,
     WebhookForm,
 };
-use projections::decide::{CommandBody, User, may_get_alerts, normalise_email};
+use projections::access::User;
+use projections::common::normalise_email;
+use projections::mail::may_get_alerts;
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::respond::{self, Reply};

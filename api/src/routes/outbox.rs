@@ -8,8 +8,9 @@ use api_types::cluster::{Letter, MessageState, Outbox, OutboxMessage, OutboxQueu
 use api_types::routes::{self, PageQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{MessagesRetried, Text};
-use projections::decide::{Channel, CommandBody, Message, Queue, RefusalText};
-use projections::read::ReadModels;
+use projections::common::RefusalText;
+use projections::mail::{Channel, Message, Queue};
+use projections::model::{CommandBody, ReadModels};
 
 use super::call::Call;
 use super::respond::Reply;

@@ -6,8 +6,9 @@ use api_types::routes::{self, PartnerListQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::KnownSourceRemoved;
 use log_format::ids::LogIndex;
-use projections::decide::CommandBody;
-use projections::read::{KnownSourceKind, KnownSourceQuery, TextFilter};
+use projections::common::TextFilter;
+use projections::model::CommandBody;
+use projections::protection::{KnownSourceKind, KnownSourceQuery};
 
 use super::blocks::parse_address;
 use super::call::Call;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_types::protection::{Backtested, PutFirewallSettings};
 use api_types::routes::{self, JsonBody, PreviewQuery, UrlQuery};
 use http::StatusCode;
-use projections::backtest::{Backtest, hosts_and_lists, model_from_events};
+use projections::model::backtest::{Backtest, hosts_and_lists, model_from_events};
 
 use super::call::Call;
 use super::respond::Reply;

@@ -3,7 +3,7 @@
 use api_types::cluster::{Projection, Rebuild, RebuildEnded, RebuildOutcome, Rebuilding};
 use api_types::routes;
 use http::StatusCode;
-use projections::decide::RefusalText;
+use projections::common::RefusalText;
 
 use super::call::Call;
 use super::read_context::ReadContext;

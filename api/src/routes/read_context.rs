@@ -15,8 +15,8 @@ use http::header::{HeaderMap, HeaderValue};
 use log_format::event::Country;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::decide::RefusalText;
-use projections::read::ReadModels;
+use projections::common::RefusalText;
+use projections::model::ReadModels;
 use serde::Serialize;
 use warp::reply::Response;
 

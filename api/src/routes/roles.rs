@@ -6,10 +6,9 @@ use api_types::access::{self, AccessExplained, PostRole, PutRole, Written};
 use api_types::routes::{self, ExplainAccessQuery, JsonBody, UrlQuery};
 use http::StatusCode;
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
-use projections::decide::{
-    AccessQuestion, Accounts, CommandBody, GLOBAL_ROLES, Refused, Rights, SYSTEM, is_built_in,
-    normalise_name,
-};
+use projections::access::{AccessQuestion, Accounts, GLOBAL_ROLES, Rights, SYSTEM, is_built_in};
+use projections::common::{Refused, normalise_name};
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

@@ -1,8 +1,8 @@
 //! Seals (encrypts for the log) a new URL of the webhook or of a feed before it leaves this host.
 
 use log_format::event::{Actor, Sealed, Text, UrlSealed};
-use projections::decide::CommandBody;
-use projections::url::{WebUrl, is_shortened, shortened};
+use projections::common::url::{WebUrl, is_shortened, shortened};
+use projections::model::CommandBody;
 
 use crate::app::App;
 use crate::error::ApiError;

@@ -9,7 +9,9 @@ use http::header::{HeaderMap, HeaderValue, SET_COOKIE};
 use log_format::event::{
     CallerIdentified, Credential, CredentialKind, RequestNoted, SessionEnd, Text, UserSignedIn,
 };
-use projections::decide::{CommandBody, Refused, User, rate_limited_customers};
+use projections::access::{User, rate_limited_customers};
+use projections::common::Refused;
+use projections::model::CommandBody;
 use warp::reply::Response;
 
 use super::call::Call;

@@ -7,7 +7,9 @@ use api_types::routes;
 use http::StatusCode;
 use log_format::event::{SessionEnd, SessionsEnded, SignedIn};
 use log_format::ids::CredentialId;
-use projections::decide::{CommandBody, MAX_SESSIONS, RefusalText};
+use projections::access::MAX_SESSIONS;
+use projections::common::RefusalText;
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

@@ -11,9 +11,9 @@ use api_types::routes::{self, JsonBody, SettingsChangeQuery, UrlQuery};
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
 use log_format::event::{GeoProtection, PortRange, SettingChange, Text};
-use projections::decide::{CommandBody, NO_TRIAL_NEEDED, RefusalText, Settings};
-use projections::{invalid_country_message, parse_country};
-use serde_json::{Map, Value};
+use projections::cluster::{NO_TRIAL_NEEDED, Settings};
+use projections::common::{RefusalText, invalid_country_message, parse_country};
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

@@ -6,8 +6,8 @@ use api_types::cluster::{Device, Listener, Setup};
 use api_types::routes;
 use http::HeaderMap;
 use log_format::event::Text;
-use projections::decide::precedence::AddressRules;
-use projections::decide::{Verdict, precedence};
+use projections::protection::precedence::{AddressRules, Verdict};
+use projections::protection::precedence;
 
 use super::call::Call;
 use super::read_context::ReadContext;

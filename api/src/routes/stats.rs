@@ -6,8 +6,8 @@ use api_types::List;
 use api_types::protection::{CountryCount, CustomerCount, EndpointCount, RateBucket};
 use api_types::routes::{self, PageQuery, RateQuery, UrlQuery};
 use log_format::event::Text;
-use projections::decide::Endpoints;
-use projections::read::{Bucket, Dimension, GroupValue};
+use projections::inventory::Endpoints;
+use projections::protection::{Bucket, Dimension, GroupValue};
 use serde::Serialize;
 
 use super::attack_query::AttackQuery;

@@ -10,7 +10,9 @@ use log_format::event::{
     PasswordLinkIssued, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
 };
 use log_format::ids::{LogIndex, UserId};
-use projections::decide::{CommandBody, Refused, User, normalise_name, to_nfc};
+use projections::access::User;
+use projections::common::{Refused, normalise_name, to_nfc};
+use projections::model::CommandBody;
 
 use super::call::Call;
 use super::read_context::ReadContext;

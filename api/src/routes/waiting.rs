@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use crate::app::App;
 use crate::error::ApiError;
@@ -18,7 +18,7 @@ pub(super) fn parse(text: &str) -> Result<Duration, ApiError> {
     let advice = || {
         format!(
             "{} is not a number of seconds up to {MAX_WAIT_SECONDS}",
-            projections::decide::quoted(text)
+            projections::common::quoted(text)
         )
     };
     seconds

@@ -9,8 +9,11 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::{AlertsEnded, AlertsRaised, Condition, TaskKind};
 use log_format::ids::HostId;
-use projections::alerts::{AlertKind, AlertTarget, Findings, Tracker, with_servers};
-use projections::decide::{CommandBody, ComputeCommand, MAX_RESTARTS_WHEN_SILENT, Report, Task};
+use projections::alerts::Tracker;
+use projections::common::AlertKind;
+use projections::inventory::{AlertTarget, Findings, Report, Task, with_servers};
+use projections::model::{CommandBody, ComputeCommand};
+use projections::servers::MAX_RESTARTS_WHEN_SILENT;
 use serde_json::{Value, json};
 
 use super::compute::{run_due_steps, set_up};
@@ -182,7 +185,7 @@ impl AlertFixture {
             .views()
             .mail
             .outbox
-            .queue(projections::decide::Channel::Mail)
+            .queue(projections::mail::Channel::Mail)
             .waiting()
             .len()
     }

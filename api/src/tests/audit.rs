@@ -10,7 +10,7 @@ use log_format::event::{Evidence, LEVEL, LevelRaised};
 use log_format::ids::LogIndex;
 use log_format::seal::Seal;
 use projections::audit::{Entry, Filter, Found, Index, Log, Query, Span};
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::{Value, json};
 
 use super::host::{Client, Host};

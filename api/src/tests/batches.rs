@@ -2,7 +2,8 @@
 
 use http::StatusCode;
 use log_format::event::{BatchOrdered, Condition, Problem, ProblemCode};
-use projections::decide::{MAX_BATCH_SERVERS, Report};
+use projections::inventory::Report;
+use projections::tasks::MAX_BATCH_SERVERS;
 use serde_json::{Value, json};
 
 use super::contract::check_answer;

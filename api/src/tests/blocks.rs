@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use http::StatusCode;
 use log_format::event::{AddressList, Evidence};
-use projections::decide::{CommandBody, Expiry, ListItem};
+use projections::model::CommandBody;
+use projections::protection::{Expiry, ListItem};
 use serde_json::{Value, json};
 
 use super::host::Host;

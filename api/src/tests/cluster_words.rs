@@ -2,8 +2,9 @@
 
 use api_types::cluster as wire;
 use log_format::event::{Encryption, HostRole, OauthProvider, WebhookForm};
-use projections::decide::{Channel, LicenseState};
-use projections::host_status::{FirewallMode, Presence};
+use projections::cluster::LicenseState;
+use projections::cluster::host_status::{FirewallMode, Presence};
+use projections::mail::Channel;
 
 use crate::ports::{ListenerProtocol, Role};
 

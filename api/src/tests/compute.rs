@@ -11,7 +11,8 @@ use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
 use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
-use projections::decide::{CommandBody, ComputeCommand, Report};
+use projections::inventory::Report;
+use projections::model::{CommandBody, ComputeCommand};
 use serde_json::json;
 use tokio::sync::mpsc;
 

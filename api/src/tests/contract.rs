@@ -287,7 +287,7 @@ async fn answers_have_exactly_the_documented_members() {
     );
     let max_items =
         &document["components"]["schemas"]["PostBatch"]["properties"]["items"]["maxItems"];
-    assert_eq!(*max_items, json!(projections::decide::MAX_BATCH));
+    assert_eq!(*max_items, json!(projections::protection::MAX_BATCH));
     let several = json!({ "addresses": ["192.0.2.10", "192.0.2.77"] });
     let written = client.post("/api/v1/blocks/remove", &several).await.json();
     check_against_schema(
@@ -298,7 +298,7 @@ async fn answers_have_exactly_the_documented_members() {
     );
     let max_items =
         &document["components"]["schemas"]["PostUnblocked"]["properties"]["addresses"]["maxItems"];
-    assert_eq!(*max_items, json!(projections::decide::MAX_UNBLOCKED));
+    assert_eq!(*max_items, json!(projections::protection::MAX_UNBLOCKED));
 }
 
 /// Validates an answer against the schema of this name.

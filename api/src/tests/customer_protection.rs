@@ -7,7 +7,7 @@ use api_types::routes::PREFIX;
 use log_format::event::{
     AttackKind, Evidence, KnownSource, KnownSourcesSeen, NoteKind, NoteObserved, Text,
 };
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::{Value, json};
 
 use super::compute::{run_due_steps, set_up};

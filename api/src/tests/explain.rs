@@ -8,8 +8,8 @@ use log_format::event::{
     NoteObserved, SettingChange, Text,
 };
 use log_format::time::Timestamp;
-use projections::decide::{CommandBody, Expiry, ListItem};
-use projections::read::PanicOpened;
+use projections::model::CommandBody;
+use projections::protection::{Expiry, ListItem, PanicOpened};
 use serde_json::{Value, json};
 
 use super::host::Host;

@@ -10,7 +10,9 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 use projections::alerts::Tracker;
-use projections::decide::{Channel, CommandBody, ComputeCommand, Report};
+use projections::inventory::Report;
+use projections::mail::Channel;
+use projections::model::{CommandBody, ComputeCommand};
 use serde_json::{Value, json};
 
 use super::compute::{capabilities, output_of};
@@ -711,7 +713,7 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
         )
         .await
         .ok();
-    for _ in 0..projections::decide::MAX_FAILOVERS_AN_HOUR {
+    for _ in 0..projections::failover::MAX_FAILOVERS_AN_HOUR {
         fixture.fail_over("busy");
         fixture.end_step(
             "busy",

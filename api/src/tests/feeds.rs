@@ -8,7 +8,8 @@ use log_format::event::{
     RuleMode, Sealed, SharedFile, Text, UrlSealed,
 };
 use log_format::ids::SecretId;
-use projections::decide::{CommandBody, Expiry, ListItem, first_unsealed_url, keys_of_urls};
+use projections::model::CommandBody;
+use projections::protection::{Expiry, ListItem, first_unsealed_url, keys_of_urls};
 use serde_json::json;
 
 use super::host::{Answer, Host};

@@ -2,7 +2,7 @@
 
 use log_format::event::{BridgeFilter, BridgeState, GuestPath, Mac};
 use log_format::ids::HostId;
-use projections::decide::{FencingReport, Report};
+use projections::inventory::{FencingReport, Report};
 use serde_json::{Value, json};
 
 use super::contract::check_answer;

@@ -1,7 +1,7 @@
 //! Lists that are imported and exported as files.
 
 use http::{Method, StatusCode};
-use projections::decide::{MAX_ALLOWED, MAX_LISTED};
+use projections::protection::{MAX_ALLOWED, MAX_LISTED};
 use serde_json::{Value, json};
 
 use super::host::{Answer, Client, Host};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::StatusCode;
 use log_format::event::LicenseTerms;
 use log_format::time::Timestamp;
-use projections::license::LicenseFile;
+use projections::cluster::license_file::LicenseFile;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
 

@@ -4,8 +4,8 @@ use std::pin::Pin;
 
 use http::{Method, StatusCode};
 use log_format::event::{Evidence, MailServer};
-use projections::decide::Message;
-use projections::mail_text::{EXAMPLES, RenderedMail};
+use projections::alerts::{EXAMPLES, RenderedMail};
+use projections::mail::Message;
 use serde_json::{Value, json};
 
 use super::host::{Answer, Client, Host};

@@ -5,7 +5,7 @@ use log_format::event::{
     AttackKind, AttackObserved, Evidence, KnownSource, KnownSourcesSeen, NoteKind, NoteObserved,
     Rule, Sanction, Scope, Text,
 };
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::{Value, json};
 
 use super::host::{Client, Host};
@@ -270,7 +270,7 @@ async fn an_import_leaves_known_sources_out_even_if_it_is_confirmed() {
             .world
             .views()
             .rules_for([192, 0, 2, last].into(), None, now);
-        projections::decide::precedence::verdict(&entries).drops()
+        projections::protection::precedence::verdict(&entries).drops()
     };
     assert_eq!(
         [31, 32, 33, 34, 66].map(drops),

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use log_format::event::{LEVEL, LevelRaised, Sealed};
 use log_format::ids::SecretId;
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::{Value, json};
 
 use super::host::{Answer, Client, Host};

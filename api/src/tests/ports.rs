@@ -3,7 +3,7 @@
 
 use http::StatusCode;
 use log_format::event::{KnownSource, KnownSourcesSeen};
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::{Value, json};
 
 use super::failover::FailoverFixture;

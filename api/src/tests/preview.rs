@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 use log_format::event::{AttackEvent, AuthFailureDelta, AuthFailuresCounted, Evidence, Rule};
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::json;
 
 use super::host::Host;

@@ -1,7 +1,7 @@
 //! The network is probed before a server gets an address.
 
 use log_format::event::BridgeState;
-use projections::decide::Report;
+use projections::inventory::Report;
 use serde_json::json;
 
 use super::compute::{capabilities, run_due_steps, submit_report};

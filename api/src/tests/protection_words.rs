@@ -4,10 +4,10 @@ use api_types::protection as api;
 use log_format::event::{
     BlockScope, EnforcementMode, Evidence, GeoPolicy, RuleMode, Sanction, Scope, TestOutcome,
 };
-use projections::backtest::Change;
-use projections::decide::Preset;
-use projections::decide::precedence::Step;
-use projections::read::{Extent, ListSource};
+use projections::cluster::Preset;
+use projections::model::backtest::Change;
+use projections::protection::precedence::Step;
+use projections::protection::{Extent, ListSource};
 
 #[test]
 fn attacks_and_decisions_have_the_same_words() {

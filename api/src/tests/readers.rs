@@ -10,9 +10,9 @@ use log_format::envelope::Envelope;
 use log_format::event::{Event, Kind, QuotasSet, Topic};
 use log_format::ids::LogIndex;
 use log_format::readers::{Audience, Mark, TextLocation, rewrite_entry};
+use projections::alerts::{RenderContext, Writer};
 use projections::audit::{Filter, Query};
-use projections::decide::Channel;
-use projections::mail_text::{RenderContext, Writer};
+use projections::mail::Channel;
 use serde_json::json;
 
 use super::host::{Client, Host};

@@ -8,7 +8,7 @@
 )]
 
 use log_format::event::Capacity;
-use projections::decide::Report;
+use projections::inventory::Report;
 use serde_json::Value;
 
 use super::compute::{set_up, submit_report};

@@ -10,8 +10,10 @@ use log_format::event::{
 };
 use log_format::ids::{ClusterId, Epoch, HostId, PairingId, RecoveryPointId, SecretId, ServerId};
 use log_format::time::Timestamp;
-use projections::decide::{CommandBody, Pairing, Report};
-use projections::plan::manifests::Manifests;
+use projections::inventory::Report;
+use projections::model::CommandBody;
+use projections::servers::plan::manifests::Manifests;
+use projections::sites::Pairing;
 use serde_json::{Value, json};
 
 use super::compute::{FixedMetrics, run_due_steps, set_up, submit_report};

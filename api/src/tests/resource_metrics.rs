@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::ids::{HostId, ServerId};
-use projections::readiness::HostMemory;
+use projections::alerts::readiness_report::HostMemory;
 use serde_json::{Value, json};
 
 use super::compute::set_up;
@@ -80,7 +80,7 @@ impl ResourceMetrics for FakeMetrics {
     fn open_usage(
         &self,
         _: HostId,
-    ) -> BoxFuture<'_, Option<Vec<(HostId, projections::plan::meter::OpenDays)>>> {
+    ) -> BoxFuture<'_, Option<Vec<(HostId, projections::customers::meter::OpenDays)>>> {
         std::future::ready(None).boxed()
     }
 

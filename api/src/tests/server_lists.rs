@@ -6,7 +6,8 @@ use log_format::event::{
     AttackKind, Evidence, KnownSource, KnownSourcesSeen, NoteKind, NoteObserved, Rule, StoreKind,
     Text,
 };
-use projections::decide::{CommandBody, Report};
+use projections::inventory::Report;
+use projections::model::CommandBody;
 use serde_json::{Value, json};
 
 use super::compute::capabilities;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use projections::decide::totp_step;
+use projections::access::totp_step;
 use serde_json::{Value, json};
 
 use super::host::{Client, Host};

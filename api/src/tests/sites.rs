@@ -6,7 +6,8 @@ use std::time::Duration;
 use http::StatusCode;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport};
+use projections::model::{CommandBody, ComputeCommand, RemoteReport};
+use projections::servers::FoundRecoveryPoint;
 use serde_json::{Value, json};
 
 use super::compute::run_due_steps;

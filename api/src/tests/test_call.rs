@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use log_format::event::Condition;
-use projections::decide::Report;
+use projections::inventory::Report;
 use serde_json::{Value, json};
 
 use super::compute::submit_report;

@@ -2,7 +2,7 @@
 
 use log_format::event::{Profile, UserCreated};
 use log_format::ids::UserId;
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::json;
 
 use super::host::Host;

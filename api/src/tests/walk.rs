@@ -23,9 +23,10 @@ use engine_protocol::{ImportResult, Manifest};
 use http::{Method, StatusCode};
 use log_format::event::{AlertsRaised, BridgeState, StoreKind};
 use log_format::ids::{RecoveryPointId, ServerId};
-use projections::decide::{
-    CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport, Report, totp_step,
-};
+use projections::access::totp_step;
+use projections::inventory::Report;
+use projections::model::{CommandBody, ComputeCommand, RemoteReport};
+use projections::servers::FoundRecoveryPoint;
 use serde_json::{Map, Value, json};
 
 use super::failover::{A, B, FailoverFixture};

@@ -4,7 +4,7 @@ use api_types::routes::PREFIX;
 use http::Method;
 use log_format::event::Kind;
 use log_format::ids::LogIndex;
-use projections::decide::{CommandBody, ComputeCommand};
+use projections::model::{CommandBody, ComputeCommand};
 use serde_json::{Value, json};
 
 use super::host::{Answer, Host};

@@ -18,14 +18,14 @@ use log_format::ids::{
     ClusterId, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term,
 };
 use log_format::time::Timestamp;
-use projections::backtest::Backtest;
-use projections::decide::{Caller, Command, CommandBody, Decision, Model, Refusal, decide};
-use projections::host_status::{
-    DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, Presence, ProtectionTest,
-    SensorStatus, TestedSystem,
-};
-use projections::projection::Progress;
-use projections::read::{PanicOpened, ReadModels, SortOrder, SystemTest, state_hash};
+use projections::access::Caller;
+use projections::cluster::SystemTest;
+use projections::cluster::host_status::{DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, Presence, ProtectionTest, SensorStatus, TestedSystem};
+use projections::common::Refusal;
+use projections::model::backtest::Backtest;
+use projections::model::projection::Progress;
+use projections::model::{Command, CommandBody, Decision, Model, ReadModels, decide, state_hash};
+use projections::protection::{PanicOpened, SortOrder};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
@@ -876,7 +876,7 @@ fn host_view(
                 malformed: 1,
                 dropped: 0,
             },
-            reports: Some(projections::host_status::ReportsStatus {
+            reports: Some(projections::cluster::host_status::ReportsStatus {
                 listen: ([127, 0, 0, 1], 9060).into(),
                 received: 3,
                 last_at: Some(Timestamp::from_seconds(1_768_435_200)),

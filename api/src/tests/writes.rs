@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::StatusCode;
 use log_format::event::{Evidence, SettingChange};
 use log_format::ids::HostId;
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use serde_json::{Value, json};
 
 use super::host::{Answer, Client, Host};

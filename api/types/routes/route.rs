@@ -160,6 +160,33 @@ pub struct RouteInfo {
 }
 
 impl RouteInfo {
+    /// How many segments of the path are parameters, such as `{address}`.
+    pub const fn parameter_count(&self) -> usize {
+        let mut count = 0;
+        let mut unread = self.path.as_bytes();
+        while let [byte, rest @ ..] = unread {
+            if *byte == b'{' {
+                count += 1;
+            }
+            unread = rest;
+        }
+        count
+    }
+
+    /// The path with these values, which are already encoded, in place of its parameters.
+    pub fn path_with(&self, values: &[String]) -> String {
+        let mut values = values.iter();
+        let mut segments = Vec::new();
+        for segment in self.path.split('/') {
+            if segment.starts_with('{') {
+                segments.push(values.next().map_or(segment, String::as_str));
+            } else {
+                segments.push(segment);
+            }
+        }
+        segments.join("/")
+    }
+
     /// Whether `If-Match` names the entry at which the caller has read. The firewall's settings
     /// have versions of their own.
     pub fn takes_if_match(&self) -> bool {

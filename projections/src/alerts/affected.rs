@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use log_format::event::{Alert, Subject};
 
-use super::AlertKind;
-use super::outcomes::{FailoverOutcome, failover_outcome};
-use crate::decide::FailoverHold;
-use crate::read::Hosting;
+use super::hosting::Hosting;
+use crate::common::AlertKind;
+use crate::failover::{FailoverHold, FailoverOutcome, failover_outcome};
 
 /// A longer headline is replaced by the title of the alert's kind.
 const MAX_HEADLINE_WORDS: usize = 16;

@@ -1,12 +1,15 @@
 //! The problems of the whole cluster: its leader, settings, feeds, outbox and licence.
 
-use super::{AlertKind, AlertTarget};
-use crate::decide::{ALERT_MAILS_PER_CUSTOMER, Channel, Feed, LicenseState};
-use crate::read::ReadModels;
 use log_format::event::{Alert, EnforcementMode, RuleMode, SubjectKind, Text};
 use log_format::time::Timestamp;
 
-use crate::cluster_view::ClusterView;
+use crate::cluster::LicenseState;
+use crate::cluster::cluster_view::ClusterView;
+use crate::common::AlertKind;
+use crate::inventory::AlertTarget;
+use crate::lists::Feed;
+use crate::mail::{ALERT_MAILS_PER_CUSTOMER, Channel};
+use crate::model::ReadModels;
 
 /// Without a leader nothing can be recorded, so each host finds this alert by itself.
 pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::tracker::{CALM_AFTER_FLAPPING, FLAPPING};
-use crate::decide::{Channel, MAX_DEFERRAL};
+use crate::mail::{Channel, MAX_DEFERRAL};
 
 /// The minimum and maximum delay before the alert about a missing leader. An election takes less
 /// than the minimum, and a restart of all hosts less than the maximum.
@@ -233,7 +233,8 @@ impl DirectOutbox {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::alerts::{AlertKind, AlertTarget};
+    use crate::common::AlertKind;
+    use crate::inventory::AlertTarget;
 
     const PATIENCE: Duration = Duration::from_secs(300);
 

@@ -1,18 +1,17 @@
 //! The problems of hosts: hosts that do not answer, and faults that hosts report about themselves.
 
-use super::{AlertKind, AlertTarget, Findings, with_servers};
-use crate::alert_kinds::SELF_TEST_REMEDY;
-use crate::decide::{HostState, Server};
-use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
-use crate::read::moment;
-use crate::times::DAY;
 use log_format::event::{Alert, EnforcementMode, LeaseAbsence, SubjectKind, TestOutcome};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use super::failover::with_outcomes;
-use crate::cluster_view::{ClusterView, HostView};
-use crate::read::Hosting;
+use super::hosting::Hosting;
+use crate::cluster::HostState;
+use crate::cluster::cluster_view::{ClusterView, HostView};
+use crate::cluster::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
+use crate::common::times::DAY;
+use crate::common::{AlertKind, SELF_TEST_REMEDY, moment};
+use crate::failover::with_outcomes;
+use crate::inventory::{AlertTarget, Findings, Server, with_servers};
 
 /// Hosts test themselves once a day.
 const TEST_IS_OLD_DAYS: u32 = 2;

@@ -10,14 +10,18 @@ use log_format::event::Alert;
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
+use super::hosting::Hosting;
 use super::own::{FailingBackgroundTask, background_task_alerts};
-use super::{
-    AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts,
-    readiness, remotes, responsible_host, routes, servers,
-};
-use crate::cluster_view::ClusterView;
-use crate::decide::HostState;
-use crate::read::{Hosting, ReadModels};
+use super::{cluster, hosts, readiness, remotes, responsible_host, servers};
+use crate::cluster::HostState;
+use crate::cluster::cluster_view::ClusterView;
+use crate::common::AlertKind;
+use crate::copies::alerts as copies;
+use crate::failover::alerts::{faults, fencing, hosts_away as failover};
+use crate::inventory::Findings;
+use crate::model::ReadModels;
+use crate::networks::alerts::{certificates, routes};
+use crate::protection::alerts as fraud;
 
 /// The problems that every host can see. The leader turns them into alerts.
 pub fn shared_findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Findings {
@@ -49,11 +53,11 @@ fn findings_about(
     faults::find(context, compute.failover(), &mut findings);
     fencing::find(context, compute.failover(), &mut findings);
     fraud::find(context, hosting.fraud_facts(), &mut findings);
-    super::returns::find(context, compute.failover(), &mut findings);
-    super::updates::find(context, &mut findings);
-    super::test_calls::find(context, compute.servers(), &mut findings);
+    crate::failover::find(context, compute.failover(), &mut findings);
+    crate::tasks::find(context, &mut findings);
+    crate::servers::find(context, compute.servers(), &mut findings);
     routes::find(context, compute.networks(), &mut findings);
-    super::reachability::find(context, compute.networks(), &mut findings);
+    crate::servers::alerts::reachability::find(context, compute.networks(), &mut findings);
     certificates::find_alerts(context, compute.networks(), &mut findings);
     if only_servers.is_none() {
         readiness::find(hosting, cluster, &mut findings);

@@ -17,12 +17,16 @@ use log_format::outcomes::{AudioOutcomes, Outcome};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::phones::{self, PhoneFacts, System};
+use super::hosting::Hosting;
+use super::responsible_host;
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{AlertKind, AlertTarget, Findings, audio, disks, responsible_host, with_servers};
-use crate::cluster_view::ClusterView;
-use crate::decide::{Compute, Server, ServerPhase};
-use crate::read::Hosting;
+use crate::cluster::cluster_view::ClusterView;
+use crate::common::AlertKind;
+use crate::inventory::alerts::disks;
+use crate::inventory::{AlertTarget, Findings, Server, ServerPhase, with_servers};
+use crate::model::Compute;
+use crate::servers::alerts::{audio, phones};
+use crate::servers::{PhoneFacts, System};
 
 /// A disk with less free space cannot store a voicemail, since the file system needs some of it.
 const MIN_FREE_BYTES: u64 = 4 << 20;
@@ -271,7 +275,10 @@ fn authority_expiry_alert(
         expires_at.to_string()
     );
     let remedy = "`palisade cluster authority rotate` replaces it";
-    let is_near = expires_at <= hosting.now.after(crate::times::DAY * AUTHORITY_NOTICE_DAYS);
+    let is_near = expires_at
+        <= hosting
+            .now
+            .after(crate::common::times::DAY * AUTHORITY_NOTICE_DAYS);
     is_near.then(|| {
         AlertTarget::host(first_host.id, &first_host.name).alert(
             AlertKind::AuthorityEnding,
@@ -550,7 +557,7 @@ fn find_guest_problems(
     let is_recent = |kills: &&MemoryKills| {
         let ago = Duration::from_millis(kills.ago_millis);
         let id = target.id(AlertKind::OutOfMemory);
-        ago < crate::times::DAY
+        ago < crate::common::times::DAY
             && !hosting
                 .views
                 .mail

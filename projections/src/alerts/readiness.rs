@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use log_format::event::Alert;
 
-use super::{AlertKind, AlertTarget, Findings};
-use crate::cluster_view::ClusterView;
-use crate::decide::Server;
-use crate::read::{Hosting, counted};
-use crate::readiness::{Gap, GapKind, Readiness};
+use super::hosting::Hosting;
+use super::readiness_report::{Gap, GapKind, Readiness};
+use crate::cluster::cluster_view::ClusterView;
+use crate::common::{AlertKind, counted};
+use crate::inventory::{AlertTarget, Findings, Server};
 
 /// How long a new server may take for its first copy and its first backup.
 const TIME_FOR_FIRST_COPIES: Duration = Duration::from_secs(15 * 60);

@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
-use crate::decide::{RepositoryState, Server, SiteState};
 use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::format_seconds;
 
-use crate::read::Hosting;
+use super::hosting::Hosting;
+use crate::common::AlertKind;
+use crate::copies::RepositoryState;
+use crate::inventory::{AlertTarget, Findings, Server, with_error, with_servers};
+use crate::sites::SiteState;
 
 /// Twice the longest interval of a job, plus two hours for the transfer.
 const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);

@@ -1,10 +1,11 @@
 //! The problems of servers and pools that the log shows.
 
-use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
-use crate::decide::{Server, ServerPhase};
 use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
-use crate::read::{Hosting, filtered_text, hosts_for_servers};
+use super::hosting::{Hosting, hosts_for_servers};
+use crate::common::AlertKind;
+use crate::inventory::{AlertTarget, Findings, Server, ServerPhase, with_error, with_servers};
+use crate::networks::filtered_text;
 
 pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     for server in hosting.compute.inventory().servers() {

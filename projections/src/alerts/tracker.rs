@@ -7,8 +7,9 @@ use log_format::event::Alert;
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use super::{AlertKind, Findings, count_fitting_in_event};
-use crate::decide::Alerts;
+use crate::common::{AlertKind, count_fitting_in_event};
+use crate::inventory::Findings;
+use crate::mail::Alerts;
 
 /// How long a problem must persist after the end of the alert that named its cause. Servers need
 /// time to start once their host is back.

@@ -9,11 +9,11 @@ use log_format::envelope::{Envelope, EnvelopeError};
 use log_format::event::{ComputeEvent, Event, RecordCarried};
 use log_format::time::Timestamp;
 
+use super::action::main_event;
 use super::record::record_customers;
 use super::who::Author;
-use crate::action::main_event;
-use crate::decide::Accounts;
-use crate::read::HostsView;
+use crate::access::Accounts;
+use crate::cluster::HostsView;
 
 /// An entry of a lost cluster that has an audit record.
 pub(crate) struct CarriedEntry {

@@ -3,7 +3,7 @@
 use log_format::event::{AccountEvent, Event, Field, Kind, MailEvent};
 use log_format::readers::HIDDEN;
 
-use crate::action::{as_account_event, as_mail_event, display_texts};
+use super::action::{as_account_event, as_mail_event, display_texts};
 
 /// The fields with which an event names its user.
 const PERSON_FIELDS: [&str; 4] = ["user", "email", "name", "partitions"];

@@ -10,13 +10,13 @@ use log_format::event::{AccessEvent, Event, Kind, SettingsEvent};
 use log_format::readers::Audience;
 use log_format::time::Timestamp;
 
+use super::action::{affected_network, events, main_event};
 use super::carried::CarriedEntry;
 use super::record::{Outcome, Record, record_customers};
+use super::subjects::WantedSubject;
 use super::who::{Author, Who, WhoKind};
-use crate::action::{affected_network, events, main_event};
-use crate::address::canonical_network;
-use crate::decide::{Accounts, Rights, SYSTEM, normalise_email, to_nfc};
-use crate::subjects::WantedSubject;
+use crate::access::{Accounts, Rights, SYSTEM};
+use crate::common::{canonical_network, normalise_email, to_nfc};
 
 /// The conditions for a record; without any, every record matches.
 #[derive(Clone, Default)]

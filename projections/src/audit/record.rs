@@ -12,16 +12,16 @@ use log_format::event::{
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
+use super::action::{
+    ONE_TIME_PASSWORD, Target, action_name, as_account_event, events, is_audited, main_event,
+    targets,
+};
 use super::carried::CarriedEntry;
 use super::change::Change;
 use super::values::SettingHistory;
 use super::who::{Author, Who};
-use crate::action::{
-    ONE_TIME_PASSWORD, Target, action_name, as_account_event, events, is_audited, main_event,
-    targets,
-};
-use crate::decide::SYSTEM;
-use crate::read::HostsView;
+use crate::access::SYSTEM;
+use crate::cluster::HostsView;
 
 /// The maximum number of events that a record's sentence describes. An import has a thousand.
 const MAX_SENTENCES: usize = 3;

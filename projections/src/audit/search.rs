@@ -16,7 +16,8 @@ use super::filter::Filter;
 use super::record::Record;
 use super::summary::Summary;
 use super::values::SettingHistory;
-use crate::read::{HostsView, SortOrder};
+use crate::cluster::HostsView;
+use crate::protection::SortOrder;
 
 /// The maximum number of entries in a span. A usual chapter fits, even though chapters are closed a
 /// little late.

@@ -7,11 +7,11 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::time::Timestamp;
 
+use super::action::main_event;
 use super::carried::original_entry;
 use super::filter::{Filter, SearchTerm, mentioned_networks, search_names};
 use super::record::{Outcome, record_customers};
 use super::who::{Author, WhoKind};
-use crate::action::main_event;
 
 /// These two parameters give a false positive for about one chapter in a hundred.
 const BITS_PER_KEY: usize = 10;

@@ -11,8 +11,9 @@ use log_format::seal::{PartSummary, Seal};
 use log_format::time::Timestamp;
 
 use super::*;
-use crate::decide::{Accounts, User};
-use crate::read::{HostsView, SortOrder};
+use crate::access::{Accounts, User};
+use crate::cluster::HostsView;
+use crate::protection::SortOrder;
 
 /// The number of entries in a full chapter.
 const ENTRIES_PER_CHAPTER: u64 = 16_384;

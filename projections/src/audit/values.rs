@@ -7,10 +7,10 @@ use log_format::event::{Actor, Event, Kind, Rule, SettingChange, SettingsChanged
 use log_format::ids::LogIndex;
 use log_format::readers::Audience;
 
+use super::action::{Target, events, main_target};
 use super::carried::original_entry;
 use super::change::{Change, changes};
-use crate::action::{Target, events, main_target};
-use crate::decide::Settings;
+use crate::cluster::Settings;
 
 /// The maximum number of remembered changes, of some 400 bytes each. Later changes are shown
 /// without their previous value.

@@ -9,7 +9,7 @@ use log_format::event::{
     ReleaseCause, Text, Value,
 };
 
-use crate::action::{as_account_event, events};
+use super::action::{as_account_event, events};
 
 /// How the author was identified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

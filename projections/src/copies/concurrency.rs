@@ -7,7 +7,7 @@ use log_format::event::{PoolRef, SnapshotPurpose, TaskKind};
 use log_format::ids::HostId;
 
 use super::{Copies, Rules};
-use crate::decide::SYSTEM;
+use crate::access::SYSTEM;
 use crate::inventory::{Server, Task};
 
 /// The most incremental copies that one host sends at once, and the most that it receives.

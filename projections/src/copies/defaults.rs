@@ -11,7 +11,7 @@ use super::effective_defaults::{BACKUPS_IN, DEFAULT_COPIES};
 use super::schedule_state::ScheduleState;
 use super::schedules::MAX_SCHEDULES;
 use super::{Copies, Rules};
-use crate::decide::{Calendar, RefusalText, Refused};
+use crate::common::{Calendar, RefusalText, Refused};
 use crate::inventory::{Decided, Server, check_cycle, is_looser, snapshot_leftover};
 
 /// How many recovery points of each server a job keeps, unless a user sets another number.

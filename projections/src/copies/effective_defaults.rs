@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::schedule_state::ScheduleState;
 use super::{Copies, Fold};
-use crate::decide::Calendar;
+use crate::common::Calendar;
 use crate::inventory::{EffectiveDefaults, Server};
 
 /// The cluster's own replication job. No other job's name has an underscore.

@@ -11,8 +11,8 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use super::link_mbps;
-use crate::wording::{counted, quoted_name};
+use super::rate::link_mbps;
+use crate::common::{counted, quoted_name};
 
 pub(crate) fn repository_located(
     found: &RepositoryLocated,

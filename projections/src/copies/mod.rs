@@ -6,6 +6,7 @@
 //! the source keeps so that the next copy can be incremental. *Data left behind* is a snapshot of a
 //! volume on a server's former host, which stays for a person to examine.
 
+pub(crate) mod alerts;
 mod backup_tests;
 mod choices;
 mod command;
@@ -14,6 +15,8 @@ mod defaults;
 mod effective_defaults;
 pub(crate) mod event_text;
 mod following;
+mod freshness;
+mod gap_words;
 mod kept;
 mod left_behind;
 mod nics;
@@ -54,6 +57,7 @@ use serde::{Deserialize, Serialize};
 
 use self::choices::Choices;
 use self::kept::{KeptServers, RememberedSettings};
+use self::points::PointChanges;
 use self::routine_state::Routines;
 use self::state::Deleted;
 use crate::inventory::Inventory;
@@ -63,8 +67,10 @@ use crate::sites::Sites;
 pub use command::{DefaultsChange, ScheduleDefinition};
 pub use defaults::DEFAULT_POINTS_KEPT;
 pub use effective_defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES};
+pub use freshness::site_of;
+pub(crate) use freshness::{is_in_the_future, is_late};
+pub(crate) use gap_words::gap_text;
 pub use kept::KeptServer;
-pub(crate) use points::PointChanges;
 pub use protection::ProtectionGap;
 pub use rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 pub use repositories::check_repository_location;

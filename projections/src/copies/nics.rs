@@ -6,7 +6,7 @@ use log_format::event::{Nic, NicAddress, ServerNetwork, ServerSpec};
 use log_format::ids::ServerId;
 
 use super::{Copies, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::networks::{NicRequest, OldAddresses};
 
 impl Copies<'_> {

@@ -9,7 +9,7 @@ use log_format::ids::{HostId, RunId, ServerId};
 use super::runs::MAX_OPEN_RUNS;
 use super::schedule_state::ScheduleState;
 use super::{Copies, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{Decided, Server};
 
 impl<'a> Copies<'a> {

@@ -8,7 +8,7 @@ use log_format::event::{Leftover, LeftoverKind, PoolRef, RecoveryPoint, StoreKin
 use log_format::ids::{Epoch, HostId, ServerId};
 
 use super::{Copies, Fold, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Server, Task};
 
 impl<'a> Copies<'a> {

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 use super::state::{RecoveryPointFacts, RestoreTestResult};
 use super::{Copies, Fold, Rules};
-use crate::decide::Calendar;
+use crate::common::Calendar;
 use crate::inventory::{Task, TestTimes};
 
 /// The most lost snapshots that one log entry records; the host reports the rest next time.

@@ -10,7 +10,7 @@ use log_format::event::{
 use log_format::ids::ServerId;
 
 use super::{Copies, Fold, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{Decided, Server, is_dns_name, is_of_source};
 use crate::networks::{
     MAX_NAMES, MAX_WITHDRAWN, matches_any_name, name_addition, normalize_dns_name,

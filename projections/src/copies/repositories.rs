@@ -21,7 +21,7 @@ use super::repository_checks::is_repository_damage;
 use super::schedule_state::ScheduleState;
 use super::state::RepositoryState;
 use super::{Copies, Fold, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Task, check_path, snapshot_leftover};
 
 /// The most backups that one log entry records as lost; the next task finds the rest.

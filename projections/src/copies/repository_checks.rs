@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::state::{RepositoryChecks, RepositoryState};
 use super::{Copies, Fold, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{DAY, Decided};
 
 /// The daily check reads one of this many shares of the data. That is about half of a thirtieth of

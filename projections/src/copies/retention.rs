@@ -10,7 +10,7 @@ use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::{Copies, Rules};
-use crate::decide::Calendar;
+use crate::common::Calendar;
 use crate::inventory::snapshot_leftover;
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);

@@ -21,8 +21,7 @@ use super::routine_state::Routine;
 use super::runs::MAX_OPEN_RUNS;
 use super::schedule_state::ScheduleState;
 use super::{Copies, Rules};
-use crate::inventory::RoutineResult;
-use crate::inventory::{Server, Task, leftover_in};
+use crate::inventory::{RoutineResult, Server, Task, leftover_in};
 use crate::networks::Loads;
 
 /// The most results in one report of a host.

@@ -19,7 +19,8 @@ use super::run_state::Run;
 use super::schedule_state::ScheduleState;
 use super::slots::Slots;
 use super::{Copies, Rules};
-use crate::decide::{CLOCK_TOLERANCE, Refused};
+use crate::cluster::CLOCK_TOLERANCE;
+use crate::common::Refused;
 use crate::inventory::{Decided, Server, Task, task_planned_event};
 use crate::networks::Loads;
 

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Copies;
 use super::run_state::Run;
-use crate::decide::Calendar;
+use crate::common::Calendar;
 use crate::inventory::Server;
 
 /// A schedule with its runs.

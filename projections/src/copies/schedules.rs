@@ -13,8 +13,8 @@ use super::Rules;
 use super::command::ScheduleDefinition;
 use super::schedule_state::ScheduleState;
 use super::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
-use crate::decide::access::reach::forbid_unless;
-use crate::decide::{Calendar, RefusalText, Refused};
+use crate::access::forbid_unless;
+use crate::common::{Calendar, RefusalText, Refused};
 use crate::inventory::{Decided, HOUR, check_cycle, check_name, check_range, snapshot_leftover};
 
 /// The limit for each of three counts: schedules made by users, customers' schedules that follow

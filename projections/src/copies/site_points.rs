@@ -16,7 +16,7 @@ use log_format::time::Timestamp;
 
 use super::schedules::MAX_KEPT_POINTS;
 use super::{Copies, Fold, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, MAX_FOUND_POINTS, MAX_SERVERS, snapshot_leftover};
 
 /// The most recovery points of one source that are in transit, or incomplete in a pool.

@@ -8,7 +8,7 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::{Fold, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{Decided, snapshot_leftover};
 use crate::sites::ServerAtSite;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::event::Schedule;
 use log_format::time::Timestamp;
 
-use crate::decide::{Calendar, Day};
+use crate::common::{Calendar, Day};
 
 /// The shortest cycle, in minutes, for which a schedule has a start time.
 pub const MIN_CYCLE_WITH_START_TIME: u16 = 120;

@@ -17,7 +17,7 @@ use log_format::event::{
 use log_format::ids::ServerId;
 
 use super::{Copies, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Server, Task, leftover_in, snapshot_leftover};
 
 /// The most snapshots that a user can take of one server.

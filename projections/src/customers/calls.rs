@@ -7,7 +7,8 @@ use log_format::event::{
 
 use super::command::{RecordedSystem, RetentionChange};
 use super::{Customers, Fold, Rules};
-use crate::decide::{Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::Refused;
 use crate::inventory::Decided;
 
 /// The smallest size that can be set for a host's call records.

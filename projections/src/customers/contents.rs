@@ -4,8 +4,8 @@ use log_format::event::{RecoveryPoint, Role, Selection, ServerNetwork};
 use log_format::time::Timestamp;
 
 use super::Customers;
+use crate::access::{Accounts, ApiToken, User};
 use crate::copies::ScheduleState;
-use crate::decide::{Accounts, ApiToken, User};
 use crate::inventory::Server;
 
 /// What is removed together with a customer.

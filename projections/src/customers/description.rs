@@ -5,9 +5,8 @@ use log_format::event::{CustomerDescribed, Privilege};
 use super::command::DescriptionChange;
 use super::kept::KeptCustomer;
 use super::{Customers, Fold, Rules};
-use crate::decide::access::values::is_visible_line;
-use crate::decide::{Accounts, Refused};
-use crate::erasure::Forgotten;
+use crate::access::Accounts;
+use crate::common::{Forgotten, Refused, is_visible_line};
 use crate::inventory::Decided;
 
 /// The maximum length of a display name, in characters.

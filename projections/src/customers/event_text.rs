@@ -8,11 +8,8 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use super::amount_text;
-use crate::address::format_network;
-use crate::decide::Day;
-use crate::moment::moment;
-use crate::wording::{counted, quoted_name};
+use super::quotas::amount_text;
+use crate::common::{Day, counted, format_network, moment, quoted_name};
 
 pub(crate) fn customer_listed(listed: &CustomerListed) -> String {
     let network = format_network(&listed.network);

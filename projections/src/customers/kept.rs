@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::lists::CustomerLists;
 use super::owners::{CustomerIdentity, Ownership};
 use super::{Customers, Fold};
-use crate::decide::SYSTEM;
+use crate::access::SYSTEM;
 use crate::inventory::Limits;
 use crate::networks::{CustomerCertificates, NewRouting};
 

@@ -6,8 +6,8 @@ use log_format::event::{
 };
 
 use super::Rules;
-use crate::decide::access::values::check_text;
-use crate::decide::{Refused, SYSTEM, User};
+use crate::access::{SYSTEM, User};
+use crate::common::{Refused, check_text};
 use crate::inventory::{Decided, Server, ServerPhase};
 
 /// The most servers that a suspension stops; a log entry holds 1,024 events.

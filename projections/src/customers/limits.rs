@@ -11,7 +11,8 @@ use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use super::{Customers, Fold, Rules};
-use crate::decide::{Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::Refused;
 use crate::inventory::{DEFAULT_GRACE, Decided, Imposed, Limits, Server, check_option, is_looser};
 
 /// The most servers that get new limits at once; a log entry holds 1,024 events.

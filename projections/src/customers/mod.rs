@@ -17,6 +17,7 @@ mod kept_servers;
 mod lifecycle;
 mod limits;
 mod lists;
+pub mod meter;
 mod owners;
 mod quotas;
 mod transfer;
@@ -42,11 +43,11 @@ pub use command::{
     CustomerCommand, DescriptionChange, NetworkOffer, RecordedSystem, RetentionChange,
 };
 pub use contents::Contents;
+pub(crate) use event_text::purge_reason;
 pub use kept::{CustomerStage, KeptCustomer};
 pub(crate) use kept::{KeptNetwork, KeptSchedule};
 pub use lists::{CustomerEntry, CustomerLists, MAX_CUSTOMER_ENTRIES, Unblock};
 pub use owners::FormerCalls;
-
 pub use quotas::{amount_text, default_quota};
 pub(crate) use usage::MAX_MONTHS;
 pub use usage::{CustomerUsage, Month, UsageBook};

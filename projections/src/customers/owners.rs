@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kept::CustomerStage;
 use super::{Customers, Fold};
-use crate::decide::Accounts;
+use crate::access::Accounts;
 
 /// The most owners remembered per server, and names per customer. The oldest is dropped first.
 const MAX_REMEMBERED: usize = 64;

@@ -10,7 +10,8 @@ use log_format::event::{
 use log_format::ids::ServerId;
 
 use super::{Customers, Fold, Rules};
-use crate::decide::{Accounts, RefusalText, Refused, SYSTEM};
+use crate::access::{Accounts, SYSTEM};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, MAX_RESTORE_TESTS, Task};
 
 /// The CPUs that a server without a limit counts as in a quota.

@@ -6,7 +6,8 @@ use log_format::event::{
 use log_format::ids::ServerId;
 
 use super::Rules;
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
 use crate::inventory::Decided;
 use crate::networks::name_all_endpoints;
 

@@ -16,7 +16,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Customers, Fold, Rules};
-use crate::decide::{Calendar, Day, Refused};
+use crate::common::{Calendar, Day, Refused};
 use crate::inventory::{Decided, UsageReport};
 
 /// How long a month stays open after its end, for hosts that are late.

@@ -9,7 +9,8 @@ use log_format::ids::ServerId;
 
 use super::quotas::{NOMINAL_DISK_BYTES, quota_usage_of};
 use super::{Customers, Fold, Rules};
-use crate::decide::{RefusalText, Refused, Rejection, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused, Rejection};
 use crate::inventory::{Server, Task};
 
 /// A measured size counts once it differs by one part in this many, since storage adds overhead.

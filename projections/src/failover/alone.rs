@@ -8,7 +8,7 @@ use log_format::event::{
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::{Failover, Rules};
-use crate::decide::SYSTEM;
+use crate::access::SYSTEM;
 use crate::inventory::{Task, leftover_in};
 
 impl Rules<'_> {

@@ -8,8 +8,8 @@ use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use super::{Failover, Fold, Rules};
-use crate::decide::Refused;
-use crate::decide::access::reach::forbid_unless;
+use crate::access::forbid_unless;
+use crate::common::Refused;
 use crate::inventory::{
     Decided, Drain, MAX_DEADLINE_SECONDS, Requirements, Server, Task, check_range,
 };

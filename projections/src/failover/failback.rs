@@ -17,7 +17,7 @@ use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::moves::server_moved_event;
 use super::{Failover, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Requirements, Server, Task, leftover_in, snapshot_leftover};
 
 pub(super) const STEPS: [Step; 5] = [

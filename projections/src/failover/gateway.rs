@@ -9,8 +9,8 @@ use log_format::ids::{Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
 
 use super::{Failover, Fold, Rules};
-use crate::decide::Refused;
-use crate::decide::access::reach::forbid_unless;
+use crate::access::forbid_unless;
+use crate::common::Refused;
 use crate::inventory::{Decided, FencingReport, Server};
 use crate::networks::GatewayFence;
 

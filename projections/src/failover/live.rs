@@ -19,7 +19,7 @@ use log_format::event::{
 use log_format::ids::{HostId, ServerId};
 
 use super::{Failover, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Server, Task};
 
 /// The steps until the VM has arrived. With `checks_service`, the move checks whether phones reach

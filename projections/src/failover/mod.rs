@@ -6,12 +6,14 @@
 //! *armed* if its gateway can renew its lease without the majority; a standby then has to *claim*
 //! it on the guest network.
 
+pub(crate) mod alerts;
 mod alone;
 mod automatic;
 mod drain;
 pub(crate) mod event_text;
 mod failback;
 mod faults;
+mod fencing_text;
 mod forecast;
 mod gateway;
 mod last_changes;
@@ -19,12 +21,14 @@ mod leases;
 mod live;
 mod moves;
 mod outages;
+pub mod plan;
 mod reinstalled;
 mod removal;
 mod site_takeover;
 mod spread;
 mod switch;
 mod waiting;
+mod words;
 
 use std::sync::OnceLock;
 
@@ -39,12 +43,18 @@ use crate::networks::Networks;
 use crate::servers::Servers;
 use crate::sites::Sites;
 
+pub(crate) use alerts::hosts_away::with_outcomes;
+pub(crate) use alerts::outcomes::failover_outcome;
+pub use alerts::outcomes::{FailoverOutcome, is_former_host};
+pub(crate) use alerts::returns::find;
 pub use automatic::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
 pub use drain::DrainState;
+pub use fencing_text::MajorityReason;
 pub use forecast::{ManualReason, Survival};
 pub use gateway::FenceGap;
 pub(crate) use live::plan_arrival_check;
 pub(crate) use moves::server_moved_event;
+pub(crate) use plan::leases::promises::Promises;
 pub use removal::HostTies;
 pub use spread::{MAX_BALANCE_MOVES, MoveReason};
 

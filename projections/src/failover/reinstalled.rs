@@ -5,7 +5,7 @@ use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use super::{Failover, Fold, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{Decided, Task, leftover_in};
 
 impl<'a> Failover<'a> {

@@ -10,10 +10,11 @@ use log_format::event::{
 use log_format::ids::{RecoveryPointId, RunId, ServerId, TaskId};
 
 use super::{Failover, Rules};
-use crate::decide::{MAX_FEED_SECONDS, MAX_FEEDS, Refused};
+use crate::common::{MAX_FEEDS, Refused};
 use crate::inventory::{
     Decided, LONGEST_NAME, MAX_FOUND_POINTS, Requirements, Server, ServerPhase,
 };
+use crate::lists::MAX_FEED_SECONDS;
 use crate::networks::{NicRequest, OldAddresses, translated_into};
 use crate::servers::Origin;
 use crate::sites::{feed_url, site_feed_name};

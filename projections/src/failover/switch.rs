@@ -4,8 +4,7 @@ use log_format::event::{Actor, Kind, PoolRef, Privilege, TaskKind};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::Rules;
-use crate::decide::access::values::check_text;
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused, check_text};
 use crate::inventory::{Decided, FAILOVER_REASON, Requirements, Server, Task};
 
 impl Rules<'_> {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Inventory;
 use super::task::Task;
-use crate::decide::{Rights, SYSTEM};
+use crate::access::{Rights, SYSTEM};
 
 /// The most ended batches that the state keeps. The next constant limits their total number of
 /// servers.

@@ -14,10 +14,11 @@ use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::Inventory;
 use super::rules::Decided;
+use super::rules::Rules;
 use super::values::check_range;
-use super::{Inventory, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 
 /// The default limit for the total memory of a host's servers, in percent of the host's memory. A
 /// container's memory is a limit, of which it usually uses only a part.

@@ -7,8 +7,9 @@ use log_format::event::{Forwards, TaskOutcome};
 use log_format::ids::{HostId, ServerId, TaskId};
 use log_format::time::Timestamp;
 
+use super::Inventory;
 use super::server::Server;
-use super::{Inventory, Task};
+use super::task::Task;
 
 /// Cached indexes. Each is built on first use and dropped after the next event, so code that
 /// applies events must not use them.

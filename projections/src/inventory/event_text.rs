@@ -8,7 +8,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, TaskId};
 
-use crate::wording::{counted, quoted_name};
+use crate::common::{counted, quoted_name};
 
 pub(crate) fn host_capabilities_reported(
     reported: &HostCapabilitiesReported,

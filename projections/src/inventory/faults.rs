@@ -6,7 +6,8 @@ use log_format::event::{FaultObserved, HostFault, Nic, PoolRef};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use super::{Inventory, Report};
+use super::Inventory;
+use super::report::Report;
 
 /// The longest delay between two hosts' reports of the same fault.
 const MAX_REPORT_DELAY: Duration = Duration::from_secs(20);

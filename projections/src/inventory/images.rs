@@ -11,11 +11,13 @@ use log_format::event::{
 use log_format::ids::{HostId, ImageId};
 use serde::{Deserialize, Serialize};
 
+use super::Inventory;
 use super::leftovers::leftover_in;
 use super::rules::Decided;
+use super::rules::Rules;
 use super::task::Task;
-use super::{Inventory, Rules};
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
 
 /// The most images of a cluster.
 pub(crate) const MAX_IMAGES: usize = 512;

@@ -7,8 +7,9 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, ServerId, TaskId};
 
+use super::Inventory;
+use super::rules::Rules;
 use super::task::Task;
-use super::{Inventory, Rules};
 
 pub(crate) fn snapshot_leftover(point: &RecoveryPoint) -> Leftover {
     leftover_in(&point.place, point.server, LeftoverKind::Snapshot(point.id))

@@ -10,16 +10,17 @@
 //! requests are refused. A host is *silent* when the cluster receives nothing from it, and *away*
 //! when it is silent or has announced its stop. A *job* is a schedule of replication or backups.
 
+pub(crate) mod alerts;
 mod batches;
 mod capacity;
 mod cluster;
-mod drains;
-mod host_transfer;
-
 mod derived;
+mod drains;
+pub(crate) mod endpoints;
 pub(crate) mod event_text;
 mod faults;
 mod history;
+mod host_transfer;
 mod hosts;
 mod images;
 mod leftovers;
@@ -51,12 +52,16 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use self::capacity::Capacities;
+use self::derived::Derived;
 
+pub(crate) use alerts::AlertContext;
+pub use alerts::{AlertTarget, Findings, with_error, with_servers};
 pub use batches::Batch;
 pub(crate) use batches::MAX_ITEMS;
 pub(crate) use capacity::paired_with;
-pub(crate) use derived::Derived;
 pub use drains::Drain;
+pub use endpoints::{Endpoint, Endpoints, MAX_ENDPOINT_NAME, MAX_ENDPOINTS};
+pub(crate) use event_text::{server_phrase, task_phrase};
 pub use faults::OutageReason;
 pub(crate) use history::{DAY, History};
 pub use history::{EffectiveDefaults, TestTimes};

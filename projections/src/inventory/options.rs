@@ -7,10 +7,10 @@ use log_format::event::{
     ServerOption, ServerSpec, TrunkPrefixes,
 };
 
-use super::Rules;
 use super::ports::{collides, ports_error};
+use super::rules::Rules;
 use super::values::{CYCLES, NO_CYCLE, check_name, is_dns_name};
-use crate::decide::{Calendar, RefusalText, Refused};
+use crate::common::{Calendar, RefusalText, Refused};
 
 /// The most processors that QEMU gives a virtual machine without further options.
 const MAX_MACHINE_CPUS: u32 = 255;

@@ -7,8 +7,9 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use super::{Inventory, Rules};
-use crate::decide::{RefusalText, Refused};
+use super::Inventory;
+use super::rules::Rules;
+use crate::common::{RefusalText, Refused};
 
 /// What a server needs of a host.
 #[derive(Debug, Clone, Copy)]

@@ -6,11 +6,12 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
+use super::Inventory;
 use super::rules::Decided;
+use super::rules::Rules;
 use super::task::Task;
 use super::values::{check_name, check_path};
-use super::{Inventory, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 
 /// The most pools that one host can have.
 const MAX_POOLS: usize = 32;

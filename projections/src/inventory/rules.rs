@@ -8,12 +8,14 @@ use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
 use super::Inventory;
+use super::endpoints::Endpoints;
 use super::server::Server;
 use super::task::Task;
-use crate::decide::{
-    Accounts, Caller, Endpoints, Feeds, HostState, Hosts, LicenseState, Licensing, Recipients,
-    RefusalText, Refused, Rights, SYSTEM, Sessions, Settings, Times,
-};
+use crate::access::{Accounts, Caller, Rights, SYSTEM, Sessions};
+use crate::cluster::{HostState, Hosts, LicenseState, Licensing, Settings, Times};
+use crate::common::{RefusalText, Refused};
+use crate::lists::Feeds;
+use crate::mail::Recipients;
 
 /// The events that follow from a command, or why it is refused.
 pub(crate) type Decided = Result<Vec<Event>, Refused>;

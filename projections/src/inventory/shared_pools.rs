@@ -5,11 +5,12 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
 
+use super::Inventory;
 use super::placement::Requirements;
+use super::rules::Rules;
 use super::server::Server;
 use super::task::Task;
-use super::{Inventory, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 
 /// Where another host could continue a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

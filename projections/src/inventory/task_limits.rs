@@ -2,10 +2,11 @@
 
 use log_format::event::{Event, ServerSpec, Subject, TaskCharged, TaskKind};
 
+use super::Inventory;
+use super::rules::Rules;
 use super::task::Task;
 use super::task_rules::MAX_OPEN_TASKS;
-use super::{Inventory, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 
 /// The most tasks of one customer at once.
 const MAX_TASKS: usize = 128;

@@ -6,13 +6,13 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, ServerId, TaskId};
 
-use super::Rules;
 use super::leftovers::last_snapshots_of;
 use super::rules::Decided;
+use super::rules::Rules;
 use super::server::Server;
 use super::steps::task_planned_event;
 use super::task::Task;
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 
 /// The longest wait that a user may set.
 pub const MAX_DEADLINE_SECONDS: u32 = 86_400;

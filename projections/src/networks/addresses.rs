@@ -10,7 +10,8 @@ use log_format::ids::ServerId;
 
 use super::Rules;
 use super::command::NicRequest;
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Server};
 
 impl<'a> Rules<'a> {

@@ -12,7 +12,8 @@ use log_format::ids::HostId;
 
 use super::state::Bridges;
 use super::{Fold, Networks, Rules};
-use crate::decide::{Member, RefusalText};
+use crate::cluster::Member;
+use crate::common::RefusalText;
 
 impl<'a> Networks<'a> {
     /// The most networks in one report of a host. Each causes up to two events, and a log entry

@@ -1,5 +1,8 @@
 //! The certificates that the cluster manages, and when each needs an ACME order.
 
+mod exposure;
+pub(super) mod rules;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -14,12 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use super::certificates::exposure::Placed;
 use super::{Fold, Networks};
-use crate::decide::SYSTEM;
+use crate::access::SYSTEM;
 use crate::inventory::Server;
-
-pub(super) mod exposure;
-
-pub(super) mod rules;
 
 /// The first and the longest delay after a failed order. The delay doubles with each failure. Let's
 /// Encrypt allows five failed validations of a name in an hour.

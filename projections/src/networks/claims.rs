@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use log_format::event::{AllowedAddress, AllowedAddresses, ServerOption, ServerSpec};
 
 use super::{Networks, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{Server, ip_addresses};
 
 fn overlap(one: AllowedAddress, other: AllowedAddress) -> bool {

@@ -12,8 +12,7 @@ use log_format::event::{
 use super::command::{NetworkChange, NewRouting, PolicyChange};
 use super::routing::check_gateway;
 use super::{Networks, Rules};
-use crate::address::special_meaning;
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused, special_meaning};
 use crate::inventory::{Decided, check_name};
 
 /// The most networks of a cluster: as many as there are VLANs.

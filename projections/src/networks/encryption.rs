@@ -10,8 +10,8 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use super::{Fold, Networks, Rules};
-use crate::decide::access::reach::forbid_unless;
-use crate::decide::{RefusalText, Refused};
+use crate::access::forbid_unless;
+use crate::common::{RefusalText, Refused};
 use crate::inventory::Decided;
 
 /// What is known of the tunnel between two hosts.

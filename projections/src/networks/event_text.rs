@@ -10,8 +10,8 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use super::obstacle_text;
-use crate::wording::{counted, quoted_name};
+use super::encryption::obstacle_text;
+use crate::common::{counted, quoted_name};
 
 pub(crate) fn network_defined(defined: &NetworkDefined) -> String {
     let with_or_without = if defined.network.has_decoys {

@@ -4,7 +4,7 @@ use log_format::event::{HostFault, Nic, PoolRef, ServerNetwork};
 use log_format::time::Timestamp;
 
 use super::Networks;
-use crate::decide::RefusalText;
+use crate::common::RefusalText;
 use crate::inventory::{OutageReason, Server};
 
 impl Networks<'_> {

@@ -10,8 +10,8 @@ use log_format::event::{
 use log_format::ids::{HostId, ServerId};
 
 use super::{Networks, Rules};
-use crate::decide::access::reach::forbid_unless;
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::{SYSTEM, forbid_unless};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Server, collides};
 
 /// The start of Linux's ephemeral port range, which the host's own connections use.

@@ -11,7 +11,8 @@ use log_format::time::Timestamp;
 
 use super::routing::is_assignable;
 use super::{Fold, Networks, Rules};
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Server};
 
 /// The valid VLAN ids of 802.1Q.

@@ -7,6 +7,7 @@
 //! it.
 
 mod addresses;
+pub(crate) mod alerts;
 mod bridges;
 mod certificates;
 mod claims;
@@ -16,6 +17,7 @@ mod encryption;
 pub(crate) mod event_text;
 mod faults;
 mod fencing;
+mod filter_text;
 mod following;
 mod forwards;
 mod holders;
@@ -25,6 +27,7 @@ mod nics;
 mod offers;
 mod paths;
 mod placement;
+pub mod plan;
 mod ports;
 mod probes;
 mod reach;
@@ -49,6 +52,8 @@ use crate::inventory::Inventory;
 use crate::sites::Sites;
 
 pub(crate) use addresses::name_all_endpoints;
+pub use alerts::routes::unreachable_text;
+pub(crate) use alerts::routes::{exposure_text, move_warning_text};
 pub(crate) use certificates::rules::{MAX_NAMES, MAX_WITHDRAWN};
 pub use certificates::rules::{check_acme, foreign_name_text, normalize_dns_name};
 pub use certificates::{Certificate, CertificateRecord};
@@ -59,6 +64,7 @@ pub use command::{
 };
 pub use encryption::{TunnelState, obstacle_text};
 pub use fencing::GatewayFence;
+pub use filter_text::filtered_text;
 pub use following::{AddressFailover, Dependence, MoveWarning, Unreachable};
 pub(crate) use loads::Loads;
 pub(crate) use nics::OldAddresses;

@@ -10,8 +10,9 @@ use log_format::ids::ServerId;
 use super::command::NicRequest;
 use super::routing::is_assignable;
 use super::{Networks, Rules};
-use crate::decide::{Endpoints, RefusalText, Refused, SYSTEM};
-use crate::inventory::Server;
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
+use crate::inventory::{Endpoints, Server};
 
 /// Whether a clone or a restored server keeps the IP and MAC addresses of the original.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use log_format::event::{ImageOffer, NetworkOffered, Privilege, ServerNetwork};
 
 use super::{Fold, Networks, Rules};
-use crate::decide::{Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::Refused;
 use crate::inventory::Decided;
 
 /// The most offers that one command makes or withdraws.

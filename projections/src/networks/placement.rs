@@ -6,7 +6,7 @@ use log_format::event::{Nic, PoolRef, ServerNetwork};
 use log_format::ids::HostId;
 
 use super::{Networks, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::Requirements;
 
 impl Networks<'_> {

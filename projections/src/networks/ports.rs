@@ -9,7 +9,7 @@ use log_format::ids::ServerId;
 
 use super::command::PortsChange;
 use super::{Networks, Rules};
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{
     Decided, TOO_MANY_RULES, TOO_MANY_SOURCES, exceeded_limit, is_valid_port_range,
     normalized_sources, source_error,

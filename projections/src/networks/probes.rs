@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use log_format::event::{AllowedAddress, ComputeEvent, Event, Feature, Mac, ServerNetwork};
 
 use super::{Networks, Rules};
-use crate::decide::{Refused, Unprobed};
+use crate::common::{Refused, Unprobed};
 
 /// A probed address and the MAC address that answered for it.
 type ProbeAnswer = (IpAddr, Mac);

@@ -10,8 +10,8 @@ use log_format::event::{
 use log_format::ids::HostId;
 
 use super::{Fold, Networks, Rules};
-use crate::decide::Refused;
-use crate::decide::access::reach::forbid_unless;
+use crate::access::forbid_unless;
+use crate::common::Refused;
 use crate::inventory::{Decided, Server};
 
 impl<'a> Networks<'a> {

@@ -9,9 +9,8 @@ use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, ServerNetw
 
 use super::command::NewRouting;
 use super::{Networks, Rules};
-use crate::address::special_meaning;
-use crate::decide::access::reach::forbid_unless;
-use crate::decide::{RefusalText, Refused};
+use crate::access::forbid_unless;
+use crate::common::{RefusalText, Refused, special_meaning};
 use crate::inventory::Decided;
 
 /// Whether an address of a network may be assigned to a server. The first and last addresses are

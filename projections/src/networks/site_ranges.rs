@@ -8,7 +8,7 @@ use log_format::event::{Privilege, SourcePolicy, SourceState};
 use log_format::ids::ServerId;
 
 use super::{Networks, Rules};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, check_name};
 use crate::sites::{MAX_MAPPED_NETWORKS, policy_change_events};
 

@@ -10,8 +10,9 @@ use log_format::ids::{Epoch, ServerId};
 use super::command::{FoundRecoveryPoint, IncomingServer};
 use super::reachability::Origin;
 use super::{Rules, Servers};
+use crate::access::SYSTEM;
+use crate::common::Refused;
 use crate::copies::{MAX_KEPT_POINTS, MAX_SCHEDULES};
-use crate::decide::{Refused, SYSTEM};
 use crate::inventory::{
     Decided, LONGEST_NAME, MAX_FOUND_POINTS, Requirements, check_name, check_path,
 };

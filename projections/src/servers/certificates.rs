@@ -3,7 +3,7 @@
 use log_format::event::{CertificateChange, Event, Subject};
 
 use super::Rules;
-use crate::decide::access::reach::forbid_unless;
+use crate::access::forbid_unless;
 use crate::inventory::{Decided, Server};
 use crate::networks::{Certificate, CertificateCommand, check_acme, normalize_dns_name};
 

@@ -8,7 +8,7 @@ use log_format::ids::ServerId;
 
 use super::Rules;
 use super::command::ServerChange;
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{
     Decided, Requirements, ServerPhase, check_option, checked_grace, checked_memory, checked_rules,
     is_looser, normalised,

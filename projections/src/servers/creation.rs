@@ -9,7 +9,8 @@ use log_format::ids::ServerId;
 
 use super::Rules;
 use super::command::{NewClone, NewRestore, NewServer, SealedSetup};
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{
     DEFAULT_GRACE, DEFAULT_MEMORY, Decided, MAX_SERVERS, Requirements, Server, check_image_source,
     check_name, checked_grace, checked_memory,
@@ -112,7 +113,8 @@ impl<'a> Rules<'a> {
         if self.base.rights.has_access_to(SYSTEM) {
             return SYSTEM;
         }
-        self.base.accounts
+        self.base
+            .accounts
             .customers()
             .find(|name| self.base.rights.has_access_to(name))
             .unwrap_or(SYSTEM)

@@ -14,9 +14,10 @@ use log_format::time::Timestamp;
 use super::command::NewRestore;
 use super::reachability::Origin;
 use super::{Rules, Servers};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
 use crate::copies::KeptServer;
 use crate::customers::CustomerStage;
-use crate::decide::{RefusalText, Refused, SYSTEM};
 use crate::inventory::{
     Decided, MAX_SERVERS, Requirements, Server, Task, leftover_in, snapshot_leftover,
 };
@@ -218,8 +219,8 @@ impl<'a> Rules<'a> {
         };
         let place = task.at.clone();
         let taken_at = self.base.to_clock_time(snapshot_result.at);
-        let is_still_available = self.base.hosts.is_active(place.host).is_some()
-            || self.inventory().is_shared(&place);
+        let is_still_available =
+            self.base.hosts.is_active(place.host).is_some() || self.inventory().is_shared(&place);
         is_still_available.then(|| RecoveryPoint {
             server: server.id,
             id: task.point(),

@@ -10,10 +10,9 @@ use log_format::event::{
 use log_format::ids::HostId;
 use log_format::time::format_seconds;
 
-use crate::customers::event_text::purge_reason;
-use crate::inventory::event_text::{server_phrase, task_phrase};
-use crate::moment::moment;
-use crate::wording::quoted_name;
+use crate::common::{moment, quoted_name};
+use crate::customers::purge_reason;
+use crate::inventory::{server_phrase, task_phrase};
 
 pub(crate) fn server_kept(kept: &ServerKept) -> String {
     format!(

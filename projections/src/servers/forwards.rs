@@ -11,7 +11,7 @@ use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use super::Fold;
-use crate::alert_kinds::AlertKind;
+use crate::common::AlertKind;
 use crate::inventory::Server;
 
 impl Fold<'_> {

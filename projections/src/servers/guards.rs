@@ -9,7 +9,7 @@ use log_format::event::{
 use log_format::ids::ServerId;
 
 use super::Servers;
-use crate::decide::SYSTEM;
+use crate::access::SYSTEM;
 use crate::inventory::is_looser;
 
 impl Servers<'_> {

@@ -4,7 +4,7 @@ use log_format::event::{EngineKind, GuestAccess, Privilege, ServerEntered};
 use log_format::ids::ServerId;
 
 use super::Rules;
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::Decided;
 
 /// The longest path that Linux allows, in bytes. It also limits the recorded names of programs and

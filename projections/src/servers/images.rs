@@ -5,7 +5,7 @@ use log_format::event::{Privilege, TaskKind};
 
 use super::Rules;
 use super::command::NewImage;
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{
     Decided, MAX_IMAGES, Requirements, Task, check_image_source, check_name, engine_for,
 };

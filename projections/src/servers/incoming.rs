@@ -10,7 +10,8 @@ use log_format::ids::ServerId;
 use super::command::{IncomingServer, NewImport};
 use super::reachability::Origin;
 use super::{Rules, Servers};
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::SYSTEM;
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{
     Decided, Requirements, check_name, check_option, check_path, checked_grace, checked_memory,
     checked_rules,
@@ -250,9 +251,7 @@ impl<'a> Rules<'a> {
             ..Requirements::with_capacity(&spec)
         };
         let place = match (host, &pool) {
-            (None, None) => self
-                .network_rules()
-                .place_near(self.base.origin, needs),
+            (None, None) => self.network_rules().place_near(self.base.origin, needs),
             _ => self
                 .network_rules()
                 .place_on(host.unwrap_or(self.base.origin), needs),

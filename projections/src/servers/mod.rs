@@ -7,6 +7,7 @@
 //! or a user asks for them. A server has at most one open outage.
 
 mod adoption;
+pub mod alerts;
 mod certificates;
 mod changes;
 mod command;
@@ -23,6 +24,7 @@ mod incoming;
 mod outage_records;
 mod outages;
 mod phones_back;
+pub mod plan;
 mod pools;
 mod power;
 mod reachability;
@@ -43,6 +45,10 @@ use crate::inventory::Inventory;
 use crate::networks::Networks;
 use crate::sites::Sites;
 
+pub(crate) use alerts::phones::System;
+pub use alerts::phones::{FaultySide, PhoneFacts};
+pub use alerts::reachability::{forwards_lost_text, names_lost_text};
+pub(crate) use alerts::test_calls::find;
 pub use command::{
     FoundRecoveryPoint, IncomingServer, NewClone, NewImage, NewImport, NewRestore, NewServer,
     SealedSetup, ServerChange, TestCallCommand,

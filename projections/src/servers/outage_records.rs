@@ -15,9 +15,9 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Fold, Servers};
-use crate::alert_kinds::AlertKind;
+use crate::access::Accounts;
+use crate::common::AlertKind;
 use crate::customers::{MAX_MONTHS, Month, UsageBook};
-use crate::decide::Accounts;
 use crate::inventory::{OutageReason, Server, Task};
 
 /// The most ended outages that the state keeps. The monthly sums still include dropped ones.

@@ -3,7 +3,7 @@
 use log_format::event::{PoolChange, PoolRef, Privilege, PurgeCause, RecoveryPoint, TaskKind};
 
 use super::Rules;
-use crate::decide::Refused;
+use crate::common::Refused;
 use crate::inventory::{Decided, MAX_PURGED_WITH_POOL, check_disks, check_pool_size};
 
 impl Rules<'_> {

@@ -4,7 +4,7 @@ use log_format::event::{Event, Privilege, ServerPowerSet, TaskKind, TaskOutcome}
 use log_format::ids::ServerId;
 
 use super::Rules;
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Server, ServerPhase, Task, checked_grace, server_busy_error};
 
 impl Rules<'_> {

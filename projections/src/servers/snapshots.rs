@@ -4,8 +4,8 @@ use log_format::event::{Feature, Privilege, RecoveryPoint, SnapshotPurpose, Task
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::Rules;
+use crate::common::{RefusalText, Refused};
 use crate::copies::MAX_SNAPSHOTS;
-use crate::decide::{RefusalText, Refused};
 use crate::inventory::{Decided, Server, check_name, snapshot_leftover};
 
 impl<'a> Rules<'a> {

@@ -10,8 +10,8 @@ use log_format::event::{
 
 use super::Rules;
 use super::command::FoundRecoveryPoint;
+use crate::common::Refused;
 use crate::copies::{MAX_OFFERS, quota_text};
-use crate::decide::Refused;
 use crate::inventory::Decided;
 
 impl Rules<'_> {

@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 
 use super::command::TestCallCommand;
 use super::{Fold, Rules, Servers};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, RecordedTestCall, Server, ServerPhase, Task, TestCalls};
 
 /// The delay between a failover or rollback and the test call, so that booting servers come first.

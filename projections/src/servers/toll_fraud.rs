@@ -9,7 +9,8 @@ use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::{Fold, Rules, Servers};
-use crate::decide::{RefusalText, Refused, Settings};
+use crate::cluster::Settings;
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, Server};
 
 /// Why toll fraud at a server would not be stopped automatically.

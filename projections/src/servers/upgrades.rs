@@ -6,7 +6,7 @@ use log_format::event::{
 };
 
 use super::{Rules, Servers};
-use crate::decide::Settings;
+use crate::cluster::Settings;
 use crate::inventory::{Choice, Server, ServerPhase};
 
 impl<'a> Servers<'a> {

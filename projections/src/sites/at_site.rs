@@ -5,7 +5,7 @@ use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::state::ServerAtSite;
 use super::{Fold, Rules, Sites};
-use crate::decide::{RefusalText, Refused};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Server, Task};
 
 impl<'a> Sites<'a> {

@@ -7,8 +7,8 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use crate::inventory::event_text::server_phrase;
-use crate::wording::{counted, quoted_name};
+use crate::common::{counted, quoted_name};
+use crate::inventory::server_phrase;
 
 pub(crate) fn site_defined(defined: &SiteDefined) -> String {
     describe_site(&defined.site)

@@ -3,8 +3,8 @@
 use log_format::event::{Event, FeedEvent, FeedUnsubscribed, Text};
 
 use super::Rules;
-use crate::decide::MAX_FEED_NAME;
-use crate::decide::protection::feeds::SITE_FEED_SCHEME;
+use crate::common::MAX_FEED_NAME;
+use crate::lists::SITE_FEED_SCHEME;
 
 impl Rules<'_> {
     pub(crate) fn unsubscribe_site_feed(self, site: &str) -> Option<Event> {

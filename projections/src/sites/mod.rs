@@ -11,6 +11,7 @@ mod command;
 pub(crate) mod event_text;
 mod feed;
 mod pairing;
+pub mod request;
 mod state;
 mod states;
 

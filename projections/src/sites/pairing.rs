@@ -12,8 +12,8 @@ use log_format::time::Timestamp;
 use super::command::{NewInvitation, Pairing, SourceChange};
 use super::state::{SiteState, SourceServer};
 use super::{Fold, Rules, Sites};
-use crate::decide::access::reach::forbid_unless;
-use crate::decide::{RefusalText, Refused, SYSTEM};
+use crate::access::{SYSTEM, forbid_unless};
+use crate::common::{RefusalText, Refused};
 use crate::inventory::{Decided, HostTransfer, check_name, check_path, check_range};
 
 /// How long an invitation can be used.

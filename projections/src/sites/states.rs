@@ -12,7 +12,7 @@ use log_format::ids::ServerId;
 use super::command::ReportedServer;
 use super::state::ReportedState;
 use super::{Fold, Rules, Sites};
-use crate::decide::Accounts;
+use crate::access::Accounts;
 use crate::inventory::{Decided, MAX_SERVERS, ServerPhase, Task, check_name};
 
 /// The most servers that a source reports to one site, deleted ones included.

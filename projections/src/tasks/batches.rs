@@ -11,8 +11,9 @@ use log_format::ids::{BatchId, RunId, ServerId};
 
 use super::command::{BatchCommand, IdleWork};
 use super::{Rules, Tasks};
+use crate::access::{Caller, Rights};
+use crate::common::{RefusalText, Refused};
 use crate::copies::ScheduleState;
-use crate::decide::{Caller, RefusalText, Refused, Rights};
 use crate::inventory::{
     Batch, Decided, MAX_DEADLINE_SECONDS, MAX_ITEMS, ServerPhase, Task, check_range,
 };

@@ -10,11 +10,12 @@ use log_format::ids::UserId;
 use log_format::time::Timestamp;
 
 use super::Rules;
+use crate::access::{Accounts, Caller, User};
+use crate::common::{RefusalText, Refused, Rejection};
 use crate::copies::ScheduleDefinition;
 use crate::customers::{
     Contents, CustomerStage, Customers, KeptCustomer, KeptNetwork, KeptSchedule,
 };
-use crate::decide::{Accounts, Caller, RefusalText, Refused, Rejection, User};
 use crate::inventory::{Decided, snapshot_leftover};
 use crate::servers::KEPT_FOR;
 

@@ -10,8 +10,9 @@ use log_format::event::{
 use log_format::ids::{Epoch, RecoveryPointId, TaskId};
 
 use super::Rules;
+use crate::access::SYSTEM;
+use crate::common::{Refused, Rejection};
 use crate::copies::{BASE_SNAPSHOTS_PER_TARGET, temporary_snapshots_of};
-use crate::decide::{Refused, Rejection, SYSTEM};
 use crate::failover::server_moved_event;
 use crate::inventory::{Decided, Server, Task, last_snapshots_of, leftover_in};
 use crate::networks::name_all_endpoints;

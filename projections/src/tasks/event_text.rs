@@ -8,8 +8,8 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use crate::inventory::event_text::task_phrase;
-use crate::wording::{actor_sentence, counted, quoted_name};
+use crate::common::{actor_sentence, counted, quoted_name};
+use crate::inventory::task_phrase;
 
 pub(crate) fn batch_ordered(order: &BatchOrdered) -> String {
     let servers = counted(order.servers.len() as u64, "server");

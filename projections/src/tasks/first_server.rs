@@ -4,8 +4,8 @@
 use log_format::event::{BackupTarget, Destination, Privilege, ReplicationInterval, ServerOption};
 
 use super::{Rules, Tasks};
+use crate::access::SYSTEM;
 use crate::copies::ScheduleState;
-use crate::decide::SYSTEM;
 use crate::inventory::{Decided, Server};
 use crate::servers::ServerChange;
 

@@ -8,7 +8,9 @@
 //! removal of a customer, and batches. A *batch* does the same work for many servers, with one
 //! *item* for each. This subject has no state of its own: the inventory lists tasks and batches.
 
+mod alerts;
 mod batches;
+mod causes;
 mod command;
 mod customer_removal;
 mod due;
@@ -17,6 +19,7 @@ pub(crate) mod event_text;
 mod first_server;
 mod fold;
 mod idle;
+pub mod plan;
 mod reports;
 mod steps;
 mod updates;
@@ -29,7 +32,9 @@ use crate::networks::Networks;
 use crate::servers::Servers;
 use crate::sites::Sites;
 
+pub(crate) use alerts::find;
 pub use batches::MAX_BATCH_SERVERS;
+pub use causes::Causes;
 pub use command::{BatchCommand, IdleWork};
 pub(crate) use customer_removal::customer_kept_event;
 pub use first_server::NoCopiesReason;

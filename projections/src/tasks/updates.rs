@@ -20,8 +20,9 @@ use log_format::time::Timestamp;
 
 use super::batches::final_item_state;
 use super::{Rules, Tasks};
+use crate::access::Rights;
+use crate::common::Refused;
 use crate::copies::MAX_SNAPSHOTS;
-use crate::decide::{Refused, Rights};
 use crate::inventory::{Batch, Decided, Server, ServerPhase, Task, check_range};
 use crate::servers::check_access;
 

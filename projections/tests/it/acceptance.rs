@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{AddressList, DenylistEvent, Event, Evidence, Sanction};
-use projections::decide::Verdict;
+use projections::protection::precedence::Verdict;
 
 use crate::world::{World, attack, auth_failures, list};
 

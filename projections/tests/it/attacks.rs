@@ -13,11 +13,10 @@ use log_format::ids::{
     ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Position, Salt,
 };
 use log_format::time::Timestamp;
-use projections::projection::{Checkpoint, Projection};
-use projections::read::{
-    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, GroupValue, KnownNames,
-    Page, ReadModels, SourceRow,
-};
+use projections::common::Page;
+use projections::model::ReadModels;
+use projections::model::projection::{Checkpoint, Projection};
+use projections::protection::{ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, GroupValue, KnownNames, SourceRow};
 use proptest::prelude::*;
 
 const AGENTS: [&str; 6] = [

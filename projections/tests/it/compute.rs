@@ -62,9 +62,8 @@ use engine_protocol::Running;
 use log_format::event::*;
 use log_format::ids::*;
 use log_format::time::Timestamp;
-use projections::decide::*;
-use projections::plan::actions::{Action, PlannedAction};
-use projections::plan::servers::planned_actions;
+use projections::servers::plan::actions::{Action, PlannedAction};
+use projections::tasks::plan::servers::planned_actions;
 
 use crate::world::World;
 

@@ -7,8 +7,8 @@ use log_format::event::{
     SettingChange, Text,
 };
 use log_format::ids::HostId;
-use projections::decide::CommandBody;
-use projections::decide::precedence::Step;
+use projections::model::CommandBody;
+use projections::protection::precedence::Step;
 
 use crate::world::{World, attack, list};
 

@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use std::fs;
 
 use log_format::event::AddressList;
-use projections::feeds::fuzzing;
-use projections::lists::{End, Entry, Wanted, read};
+use projections::lists::feeds::fuzzing;
+use projections::lists::formats::{End, Entry, Wanted, read};
 use proptest::prelude::*;
 use proptest::sample::Index;
 

@@ -5,10 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use log_format::event::*;
-use projections::decide::{Channel, CommandBody, Expiry, ListItem, MAX_SPARED};
-use projections::mail_text::{RenderContext, Writer};
-use projections::plan::firewall::{AtSystem, changes_of, desired_plan};
-use projections::read::{CustomerView, LocalFacts};
+use projections::alerts::{RenderContext, Writer};
+use projections::mail::Channel;
+use projections::model::CommandBody;
+use projections::protection::firewall::{AtSystem, changes_of, desired_plan};
+use projections::protection::{CustomerView, Expiry, ListItem, LocalFacts, MAX_SPARED};
 
 use crate::world::{THIS_HOST, World, attack, auth_failures, list, replay};
 

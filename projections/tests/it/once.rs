@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use log_format::event::{AddressList, Evidence, HostKeyAnnounced, Sanction, Text};
 use log_format::ids::{HostId, Incarnation, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
-use projections::decide::{
-    BlockItem, Command, CommandBody, Decision, HOUSEKEEPING, MAX_BATCH, MAX_REMEMBERED,
-    MAX_UNBLOCKED, Refusal, Rejection, block_id, decide,
-};
+use projections::access::HOUSEKEEPING;
+use projections::common::{Refusal, Rejection};
+use projections::model::{Command, CommandBody, Decision, MAX_REMEMBERED, decide};
+use projections::protection::{BlockItem, MAX_BATCH, MAX_UNBLOCKED, block_id};
 
 use crate::world::{World, attack, auth_failures, list, replay};
 
@@ -402,7 +402,7 @@ fn the_state_hash_differs_for_every_entry() {
         );
     }
     let (model, views) = replay(&world.log);
-    assert_eq!(projections::state_hash(&model, &views), world.hash());
+    assert_eq!(projections::model::state_hash(&model, &views), world.hash());
     let (_, shorter) = replay(&world.log[..18]);
-    assert_ne!(projections::state_hash(&model, &shorter), world.hash());
+    assert_ne!(projections::model::state_hash(&model, &shorter), world.hash());
 }

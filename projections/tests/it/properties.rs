@@ -12,18 +12,12 @@ use log_format::event::{
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::time::Timestamp;
-use projections::decide::precedence::AddressRules;
-use projections::decide::{
-    BlockItem, CommandBody, Decision, Expiry, ListItem, Model, SOFT_BLOCK_SECONDS, Verdict, decide,
-    precedence,
-};
-use projections::plan::firewall::{FirewallPlan, desired_plan, difference};
-use projections::projection::{Checkpoint, CheckpointError, Projection};
-use projections::read::{
-    BlockSearch, DenylistQuery, DenylistSort, ListQuery, ListSearch, ListSort, Page, ReadModels,
-    SortOrder, page_of,
-};
-use projections::state_hash;
+use projections::common::Page;
+use projections::model::projection::{Checkpoint, CheckpointError, Projection};
+use projections::model::{CommandBody, Decision, Model, ReadModels, decide, state_hash};
+use projections::protection::firewall::{FirewallPlan, desired_plan, difference};
+use projections::protection::precedence::{AddressRules, Verdict};
+use projections::protection::{BlockItem, BlockSearch, DenylistQuery, DenylistSort, Expiry, ListItem, ListQuery, ListSearch, ListSort, SOFT_BLOCK_SECONDS, SortOrder, page_of, precedence};
 use proptest::prelude::*;
 
 use crate::world::{THIS_HOST, World, attack, auth_failures, replay};
@@ -255,7 +249,7 @@ fn check_plans(world: &World) {
     assert_eq!(caught_up, whole);
     assert!(difference(&whole, &whole).is_empty());
     for text in ADDRESSES {
-        let address = projections::canonical(text.parse().unwrap());
+        let address = projections::common::canonical(text.parse().unwrap());
         let verdict = world.model.verdict(address, world.now);
         let should_drop = match verdict {
             Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Free => false,
@@ -372,7 +366,7 @@ fn check_incremental(world: &World) {
     let now = world.model.last_accepted_at();
     let whole = desired_plan(&world.model.protection(), THIS_HOST, now);
     for text in ADDRESSES {
-        let address = projections::canonical(text.parse().unwrap());
+        let address = projections::common::canonical(text.parse().unwrap());
         // Expired denials leave the kernel once their end is in the log, or with the next
         // convergence.
         let denied = world.plan.denied.difference(&whole.denied);

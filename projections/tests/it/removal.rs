@@ -9,9 +9,10 @@ use log_format::event::{
     AddressList, AttackEvent, DenylistEvent, Event, Evidence, Sanction, Scope, Text,
 };
 use log_format::time::Timestamp;
-use projections::decide::{CommandBody, Verdict};
-use projections::plan::firewall::{FirewallPlan, desired_plan};
-use projections::read::Reason;
+use projections::model::CommandBody;
+use projections::protection::Reason;
+use projections::protection::firewall::{FirewallPlan, desired_plan};
+use projections::protection::precedence::Verdict;
 
 use crate::world::{THIS_HOST, World, attack, auth_failures, list, replay};
 
@@ -211,7 +212,7 @@ fn removing_a_rule_never_disables_another_one() {
         }
         let (model, views) = replay(&world.log);
         assert_eq!(
-            projections::state_hash(&model, &views),
+            projections::model::state_hash(&model, &views),
             world.hash(),
             "seed {seed}: a restart"
         );

@@ -12,14 +12,12 @@ use log_format::event::{
 };
 use log_format::ids::{ChapterNumber, HostId, JoinTokenId, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
-use projections::decide::{
-    Chapter, ChapterLimits, CommandBody, Expiry, ListItem, LogStats, Member, Rejection, chapters,
-    precedence,
-};
-use projections::plan::firewall::{
-    AddressPlan, FirewallChange, FirewallPlan, desired_plan, difference,
-};
-use projections::read::Reason;
+use projections::cluster::chapters::{Chapter, ChapterLimits, LogStats};
+use projections::cluster::{Member, chapters};
+use projections::common::Rejection;
+use projections::model::CommandBody;
+use projections::protection::firewall::{AddressPlan, FirewallChange, FirewallPlan, desired_plan, difference};
+use projections::protection::{Expiry, ListItem, Reason, precedence};
 
 use crate::world::{THIS_HOST, World, administrator, attack, auth_failures};
 

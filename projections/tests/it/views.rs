@@ -7,11 +7,9 @@ use log_format::event::{
     AddressList, AttackEvent, AttackKind, AttackObserved, Evidence, Sanction, Text,
 };
 use log_format::ids::{LogIndex, Position};
-use projections::decide::CommandBody;
-use projections::read::{
-    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, DenylistCounts, DenylistQuery, DenylistSort,
-    KnownNames, Page, SortOrder, TextFilter,
-};
+use projections::common::{Page, TextFilter};
+use projections::model::CommandBody;
+use projections::protection::{ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, DenylistCounts, DenylistQuery, DenylistSort, KnownNames, SortOrder};
 
 use crate::world::{World, attack, list};
 
@@ -379,7 +377,7 @@ fn a_sum_over_hosts_has_no_victim() {
     let mut world = World::new();
     world.observe(1, crate::world::auth_failures(source(1), 10, 0));
     let row = world.views.denylist.rows(world.now).next().unwrap();
-    let projections::read::Reason::Attack(reason) = row.reason else {
+    let projections::protection::Reason::Attack(reason) = row.reason else {
         panic!("{row:?}")
     };
     assert_eq!(reason.victim, None);

@@ -11,12 +11,10 @@ use log_format::event::{
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
-use projections::decide::{
-    Command, CommandBody, Decision, Expiry, ListItem, Model, Rejection, decide,
-};
-use projections::plan::firewall::{FirewallPlan, changes_of, desired_plan};
-use projections::read::ReadModels;
-use projections::state_hash;
+use projections::common::Rejection;
+use projections::model::{Command, CommandBody, Decision, Model, ReadModels, decide, state_hash};
+use projections::protection::firewall::{FirewallPlan, changes_of, desired_plan};
+use projections::protection::{Expiry, ListItem};
 
 /// The host whose firewall is planned.
 pub(crate) const THIS_HOST: HostId = HostId::new(1);

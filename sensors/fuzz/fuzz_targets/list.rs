@@ -3,5 +3,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(
-    |bytes: &[u8]| projections::feeds::fuzzing::check_list_properties(bytes)
+    |bytes: &[u8]| projections::lists::feeds::fuzzing::check_list_properties(bytes)
 );

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use log_format::envelope::Envelope;
 use log_format::event::{DenylistEvent, Event};
 use log_format::ids::{CommandId, LogIndex};
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 
 use super::{Checker, Violation, ensure};
 use crate::workload::Submission;

@@ -12,8 +12,9 @@ use log_format::event::{
 use log_format::ids::{ChapterNumber, CommandId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogEntry, LogPosition};
-use projections::decide::{HOUSEKEEPING, HostState};
-use projections::read::ReadModels;
+use projections::access::HOUSEKEEPING;
+use projections::cluster::HostState;
+use projections::model::ReadModels;
 
 use super::observations::Observations;
 use super::{Checker, Violation, decode_envelope, ensure};

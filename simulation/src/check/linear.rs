@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use node::Outcome;
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 
 use super::{Checker, Violation, ensure};
 use crate::workload::{MAX_SETTINGS_CHANGES, Submission};

@@ -6,7 +6,7 @@ use log_format::event::{AttackEvent, SpoolDropped};
 use log_format::ids::{HostId, LogIndex, OriginSequence};
 use log_format::spool::{Priority, SpoolRecord};
 use node::wire;
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 
 use super::{Checker, Violation, ensure};
 use crate::host::{Health, Host, ProcessId};

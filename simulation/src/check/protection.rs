@@ -11,8 +11,9 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::decide::Model;
-use projections::plan::firewall::{self, FirewallPlan};
+use projections::model::Model;
+use projections::protection::firewall::FirewallPlan;
+use projections::protection::firewall;
 
 use super::{Checker, Violation, ensure};
 use crate::host::Host;

@@ -10,9 +10,10 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, LogIndex, ServerId, TaskId};
 use log_format::time::Timestamp;
-use projections::decide::{
-    CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Model, Server, ServerPhase, Task,
-};
+use projections::access::HOUSEKEEPING;
+use projections::cluster::CLOCK_TOLERANCE;
+use projections::inventory::{Server, ServerPhase, Task};
+use projections::model::{Compute, Model};
 
 use super::Work;
 use super::engine::{Ceph, Engine, SHARED, SnapshotKey, Store};

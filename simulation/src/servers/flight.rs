@@ -9,9 +9,9 @@ use log_format::event::{
     CommandRun, Limiter, Output, Problem, ProblemCode, Rate, ServiceBeforeUpdate, Step, Transfer,
 };
 use log_format::ids::{HostId, ServerId, TaskId};
-use projections::decide::Report;
-use projections::plan::actions::{Action, ActionKey, LiveMove, PlannedAction};
-use projections::plan::transfers::expected_transfer;
+use projections::inventory::Report;
+use projections::servers::plan::actions::{Action, ActionKey, LiveMove, PlannedAction};
+use projections::tasks::plan::transfers::expected_transfer;
 
 use super::engine::problem;
 use super::{STEP, Site, StepContext};

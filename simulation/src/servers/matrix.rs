@@ -9,8 +9,12 @@ use log_format::event::{
     Source, Step, TaskOutcome,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
-use projections::decide::{ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Task};
-use projections::plan::actions::ActionKey;
+use projections::inventory::Task;
+use projections::model::ComputeCommand;
+use projections::networks::NicRequest;
+use projections::servers::plan::actions::ActionKey;
+use projections::servers::{NewClone, NewServer};
+use projections::tasks::IdleWork;
 
 use super::engine::{POOL, SHARED};
 use super::plain::{DISRUPTIONS, Disruption, PlainCluster};

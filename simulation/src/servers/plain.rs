@@ -9,12 +9,12 @@ use std::time::Duration;
 use log_format::event::{BridgeState, Event, LEVEL, LeaseAbsence, LevelRaised, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
-use projections::decide::{
-    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Rejection,
-    Report, decide,
-};
-use projections::plan::lapses::{Lapses, Leader};
-use projections::plan::watch::VANISHED_AFTER;
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::common::Rejection;
+use projections::failover::plan::lapses::{Lapses, Leader};
+use projections::failover::plan::watch::VANISHED_AFTER;
+use projections::inventory::Report;
+use projections::model::{Command, CommandBody, Compute, ComputeCommand, Decision, decide};
 
 use super::{
     EngineDefect, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, StepContext, Work, users,

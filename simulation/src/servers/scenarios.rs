@@ -8,8 +8,11 @@ use log_format::event::{
     Step,
 };
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{ComputeCommand, IdleWork, NewServer, Report, Server, ServerChange};
-use projections::plan::actions::ActionKey;
+use projections::inventory::{Report, Server};
+use projections::model::ComputeCommand;
+use projections::servers::plan::actions::ActionKey;
+use projections::servers::{NewServer, ServerChange};
+use projections::tasks::IdleWork;
 
 use super::matrix::{HOME, STANDBY, VAULT, missing_violation, prepare_cluster, run_until, submit};
 use super::plain::{Disruption, PlainCluster};

@@ -2,7 +2,8 @@
 
 use log_format::event::{Step, TestCall, TestCallFault, TestCallOccasion};
 use log_format::ids::TaskId;
-use projections::decide::{Compute, Report};
+use projections::inventory::Report;
+use projections::model::Compute;
 
 /// Every second server fails its call before the command.
 pub(super) const fn call_works_before_update(task: TaskId) -> bool {

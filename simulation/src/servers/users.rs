@@ -7,10 +7,13 @@ use log_format::event::{
     Sealed, Selection, ServerNetwork, ServerOption, Source, StoreKind,
 };
 use log_format::ids::HostId;
-use projections::decide::{
-    Compute, ComputeCommand, DefaultsChange, IdleWork, NewClone, NewServer, NicRequest, SYSTEM,
-    ScheduleDefinition, Server, ServerChange,
-};
+use projections::access::SYSTEM;
+use projections::copies::{DefaultsChange, ScheduleDefinition};
+use projections::inventory::Server;
+use projections::model::{Compute, ComputeCommand};
+use projections::networks::NicRequest;
+use projections::servers::{NewClone, NewServer, ServerChange};
+use projections::tasks::IdleWork;
 
 use super::engine::{POOL, SHARED, TEMPLATE};
 use crate::prng::Prng;

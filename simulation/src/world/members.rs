@@ -16,8 +16,8 @@ use log_format::event::{HostRole, Text};
 use log_format::ids::{HostId, JoinTokenId, LogIndex};
 use log_format::wal::ConfState;
 use node::{Input, Members, Node, Outcome, PeerMessage};
-use projections::decide::{CommandBody, HostState};
-use projections::read::HostRow;
+use projections::cluster::{HostRow, HostState};
+use projections::model::CommandBody;
 
 use super::{Event, World};
 use crate::check::{Checker, Violation, ensure};

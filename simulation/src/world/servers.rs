@@ -7,7 +7,9 @@ use consensus::core::{Role, Ticket};
 use log_format::event::LeaseAbsence;
 use log_format::ids::{CommandId, HostId};
 use node::Input;
-use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Report};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::inventory::Report;
+use projections::model::{CommandBody, ComputeCommand};
 
 use super::{Event, World};
 use crate::check::Violation;

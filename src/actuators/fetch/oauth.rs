@@ -16,7 +16,7 @@ use hyper::{Request, StatusCode, header};
 use log_format::event::{MailOauth, MailServer, OauthProvider, Text};
 use log_format::time::Timestamp;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use projections::mail_secret::GoogleSecret;
+use projections::mail::google_secret::GoogleSecret;
 use ring::rand::SystemRandom;
 use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use rustls_pki_types::PrivatePkcs8KeyDer;

@@ -19,7 +19,7 @@ use lettre::transport::smtp::response::Response;
 use lettre::{Address, Message};
 use log_format::event::{Encryption, FailureScope, MailServer, Text};
 use log_format::time::Timestamp;
-use projections::mail_text::RenderedMail;
+use projections::alerts::RenderedMail;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;

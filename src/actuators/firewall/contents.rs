@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::time::Timestamp;
-use projections::decide::Pair;
-use projections::feeds::Dropped;
-use projections::plan::firewall::{AtSystem, SystemBlocks};
+use projections::lists::feeds::Dropped;
+use projections::protection::Pair;
+use projections::protection::firewall::{AtSystem, SystemBlocks};
 use serde::{Deserialize, Serialize};
 
 use super::ranges::{Ranges, canonical, family, single};
@@ -61,7 +61,7 @@ pub struct Desired {
     pub never_block: BTreeSet<IpNet>,
     /// What customers let through or drop at their own systems.
     #[serde(rename = "partitions")]
-    pub customers: Vec<projections::plan::customers::CustomerRules>,
+    pub customers: Vec<projections::protection::customers::plan::CustomerRules>,
     /// Flooded protected addresses, and until when unknown sources are rate-limited there.
     pub flooded: BTreeMap<IpAddr, Timestamp>,
     /// Addresses of blocklist feeds, dropped unless they are exempt or allowed; `None`: the kernel

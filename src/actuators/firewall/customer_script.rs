@@ -12,8 +12,8 @@
 use std::collections::BTreeMap;
 
 use log_format::event::{Country, GeoPolicy, GeoProtection, PortRange};
-use projections::plan::customers::CustomerRules;
-use projections::spans::AddressRange;
+use projections::common::spans::AddressRange;
+use projections::protection::customers::plan::CustomerRules;
 use sha2::{Digest, Sha256};
 
 use super::script::{format_ports, ip_keyword};

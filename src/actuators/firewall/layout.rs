@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use log_format::event::PortRange;
-use projections::decide::MAX_PORT_RANGES;
+use projections::cluster::MAX_PORT_RANGES;
 use serde::{Deserialize, Serialize};
 
 use super::sets::List;

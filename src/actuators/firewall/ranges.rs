@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net};
-use projections::feeds::Span;
+use projections::lists::feeds::Span;
 
 use super::sets::Family;
 

@@ -4,8 +4,8 @@ use log_format::event::Country;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-use projections::decide::MAX_SPARED;
-use projections::plan::firewall::MAX_PAIRS;
+use projections::protection::MAX_SPARED;
+use projections::protection::firewall::MAX_PAIRS;
 
 /// The capacity of a set of dynamic blocks: about 24 MiB of kernel memory when full, and 4 MiB of
 /// buckets when empty.

@@ -9,7 +9,7 @@ use log_format::readers::{HIDDEN, TextLocation, rewrite_entry};
 use log_format::seal::hex;
 use log_format::time::Timestamp;
 use projections::audit::{Entry, Record, SettingHistory};
-use projections::read::HostsView;
+use projections::cluster::HostsView;
 use serde_json::Value;
 
 use super::line::{EventLine, Line};

@@ -7,7 +7,8 @@ use log_format::event::{AccountEvent, ChapterEvent, Event, HostEvent, Kind};
 use log_format::ids::{ChapterNumber, HostId};
 use log_format::seal::hex;
 use log_format::time::Timestamp;
-use projections::read::{HostsView, ReadModels};
+use projections::cluster::HostsView;
+use projections::model::ReadModels;
 
 use super::line::Line;
 use super::stored::StoredLog;

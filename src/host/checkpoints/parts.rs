@@ -10,7 +10,8 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use projections::projection::{Part, PartName, Projection};
+use projections::model::projection::Projection;
+use projections::protection::{Part, PartName};
 
 use super::{CheckpointsError, tree_name};
 

@@ -9,7 +9,8 @@ use log_format::ids::{
     ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt,
 };
 use log_format::time::Timestamp;
-use projections::decide::{Caller, Command, CommandBody, Decision, decide};
+use projections::access::Caller;
+use projections::model::{Command, CommandBody, Decision, decide};
 
 use super::*;
 

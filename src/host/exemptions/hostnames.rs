@@ -92,7 +92,7 @@ impl DnsAnswerCache {
 /// `0.0.0.0` and the like for a name that they refuse.
 fn usable_addresses(addresses: impl Iterator<Item = IpAddr>) -> BTreeSet<IpAddr> {
     addresses
-        .map(projections::canonical)
+        .map(projections::common::canonical)
         .filter(|address| {
             !(address.is_unspecified() || address.is_loopback() || address.is_multicast())
         })

@@ -19,8 +19,7 @@ use log_format::wal::{
 };
 use log_format::{chapter, verify};
 use node::state;
-use projections::decide::Model;
-use projections::read::ReadModels;
+use projections::model::{Model, ReadModels};
 
 /// The author that the log records for a recovery. Anyone who can write to the host's files can run
 /// one.

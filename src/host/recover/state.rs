@@ -14,8 +14,8 @@ use log_format::event::{Event, Feature, Kind, StateRestored};
 use log_format::ids::{ClusterId, HostId, Level, Salt, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
-use projections::decide::Model;
-use projections::plan::state::{self, NotRestorable};
+use projections::model::backup::NotRestorable;
+use projections::model::{Model, backup as state};
 
 use super::alone::chown_to_host_user;
 use super::replayed::{self, ReplayedLog};

@@ -12,7 +12,7 @@ use log_format::ids::{
     ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, SecretId,
 };
 use log_format::time::Timestamp;
-use projections::plan::state::MAX_EVENTS_PER_ENTRY;
+use projections::model::backup::MAX_EVENTS_PER_ENTRY;
 
 /// The maximum size of a state file. A million list entries take a tenth of it.
 pub const MAX_STATE_BYTES: usize = 1 << 30;

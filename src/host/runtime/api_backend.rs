@@ -18,11 +18,13 @@ use log_format::ids::{CommandId, HostId, LogIndex};
 use log_format::time::Timestamp;
 use node::Input;
 use node::wire::TestRequest;
-use projections::backtest::Backtest;
-use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
-use projections::host_status::ProtectionTest;
-use projections::projection::Progress;
-use projections::read::{PanicOpened, ReadModels};
+use projections::access::Caller;
+use projections::cluster::host_status::ProtectionTest;
+use projections::common::{Refusal, RefusalText};
+use projections::model::backtest::Backtest;
+use projections::model::projection::Progress;
+use projections::model::{CommandBody, ReadModels};
+use projections::protection::PanicOpened;
 use tokio::sync::watch;
 
 use super::background_tasks::geoip::DatabaseValidator;
@@ -166,7 +168,7 @@ impl Reads for ApiBackend {
         self.host
             .state
             .registered
-            .has(projections::canonical(address), self.now())
+            .has(projections::common::canonical(address), self.now())
     }
 
     fn listening_port(
@@ -194,7 +196,7 @@ impl Reads for ApiBackend {
             .exempt_networks
             .read()
             .unwrap_or_else(PoisonError::into_inner);
-        let (network, reason) = exemption_of(&exempt, projections::canonical(address))?;
+        let (network, reason) = exemption_of(&exempt, projections::common::canonical(address))?;
         Some(ExemptNetwork {
             network,
             by: reason.clone(),

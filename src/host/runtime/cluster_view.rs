@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use api::ports::{ClusterView, HostView, Role};
 use log_format::ids::HostId;
 use node::{ClusterOverview, HostOverview};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::identity::Addresses;
 

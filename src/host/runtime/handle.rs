@@ -17,8 +17,11 @@ use log_format::history::History;
 use log_format::ids::{CommandId, HostId, LogIndex, Term};
 use log_format::wal::{EntryKind, WalIdentity, WalReader};
 use node::{ClusterOverview, Input, Outcome};
-use projections::decide::{Caller, CommandBody, HostState, Refusal};
-use projections::read::{PanicOpened, ReadModels};
+use projections::access::Caller;
+use projections::cluster::HostState;
+use projections::common::Refusal;
+use projections::model::{CommandBody, ReadModels};
+use projections::protection::PanicOpened;
 
 use super::clocks::Clocks;
 use super::cluster_view::cluster_view;

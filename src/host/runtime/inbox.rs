@@ -211,7 +211,8 @@ mod tests {
     use consensus::rt::transport::{Inbox as _, PeerInput};
     use futures_util::FutureExt;
     use log_format::ids::{CommandId, HostId};
-    use projections::decide::{Caller, CommandBody};
+    use projections::access::Caller;
+use projections::model::CommandBody;
 
     use super::*;
 

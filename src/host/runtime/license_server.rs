@@ -6,7 +6,7 @@ use std::time::Duration;
 use actuators::fetch::{FetchError, FetchRequest, Fetched, Fetcher, Reason};
 use api::ports::LicenseFetchError;
 use hyper::StatusCode;
-use projections::license::MAX_FILE_BYTES;
+use projections::cluster::license_file::MAX_FILE_BYTES;
 
 use super::handle::HostHandle;
 

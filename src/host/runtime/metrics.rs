@@ -9,7 +9,7 @@ use std::time::Duration;
 use api::ports::{DriftCounters, DropCounters, DropDelays, RuleCounters, TableCounters};
 use log_format::event::Rule;
 use node::Now;
-use projections::host_status::DropDelay;
+use projections::cluster::host_status::DropDelay;
 use sensors::Fill;
 
 use crate::runtime::locks::lock;

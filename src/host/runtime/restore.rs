@@ -25,7 +25,7 @@ use node::seal::repair::{first_checked, repair};
 use node::state::{self, Origin, Rewrite};
 use node::witness::WitnessKey;
 use node::{Identity, KnownHost, Node, Output, sequence_before_start};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 use tokio::runtime::Runtime;
 
 use super::clocks::Clocks;

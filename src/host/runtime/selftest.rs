@@ -37,8 +37,10 @@ use node::wire::{
     MAX_SYSTEMS_PER_QUESTION, Question, SystemAnswer, TestRequest, decode_answers, decode_report,
     encode_answers, encode_report,
 };
-use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
-use projections::host_status::{Presence, ProtectionTest, TestedSystem};
+use projections::access::Caller;
+use projections::cluster::host_status::{Presence, ProtectionTest, TestedSystem};
+use projections::common::{Refusal, RefusalText};
+use projections::model::CommandBody;
 use tokio::time::Instant;
 
 use self::candidates::{Candidate, CandidateSources};

@@ -11,9 +11,9 @@ use consensus::core::Ticket;
 use log_format::event::{Country, FileDigest, RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
 use node::{ClusterOverview, Members, Node, Outcome, Trust};
-use projections::feeds::FeedEntries;
-use projections::host_status::Danger;
-use projections::projection::Progress;
+use projections::cluster::host_status::Danger;
+use projections::lists::feeds::FeedEntries;
+use projections::model::projection::Progress;
 use tokio::sync::{oneshot, watch};
 
 use super::metrics::MonitoringCounters;

@@ -12,7 +12,7 @@ use log_format::disk::Disk;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::state::{Header, Name};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::{expired_at, load_newer_than, load_newest, write};
 use crate::HaltReason;

@@ -5,7 +5,7 @@ use log_format::event::Feature;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::state::{self, Header, Name, Reader, SavedError};
-use projections::saved::Forgotten;
+use projections::common::Forgotten;
 
 use super::{load, write_as};
 

@@ -6,7 +6,7 @@ use log_format::event::{Event, Feature};
 use log_format::history::History;
 use log_format::ids::LogIndex;
 use log_format::state::{self, Header, Reader, SavedError};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::{expired_at, fold, load};
 

@@ -3,7 +3,8 @@
 use ipnet::IpNet;
 use log_format::event::{Actor, AddressList, Text};
 use log_format::time::Timestamp;
-use projections::decide::{CommandBody, Expiry, ListItem};
+use projections::model::CommandBody;
+use projections::protection::{Expiry, ListItem};
 
 use super::proto::ListedNetwork_oneof_time as Time;
 use super::{WireError, actor_bytes, address_bytes, decode_network, proto};

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::{Actor, HostRole, Text};
 use log_format::ids::{ChapterNumber, HostId, JoinTokenId};
-use projections::decide::CommandBody;
+use projections::model::CommandBody;
 use protobuf::RepeatedField;
 
 use super::{WireError, actor_bytes, address_bytes, decode_address, proto};

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use log_format::event::TestOutcome;
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::decide::Refusal;
-use projections::host_status::{ProtectionTest, TestedSystem};
+use projections::cluster::host_status::{ProtectionTest, TestedSystem};
+use projections::common::Refusal;
 use protobuf::Message;
 
 use super::{address_bytes, bytes_of, decode_address, proto};

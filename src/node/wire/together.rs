@@ -1,7 +1,7 @@
 //! Encodes a command with several parts.
 
 use log_format::event::Actor;
-use projections::decide::{CommandBody, Part};
+use projections::model::{CommandBody, Part};
 use protobuf::Message;
 
 use super::{WireError, bytes_of, decode_body, fill_command, proto};
@@ -46,7 +46,7 @@ fn decode_part(message: &proto::Part) -> Result<Part, WireError> {
 #[cfg(test)]
 mod tests {
     use log_format::event::CustomerCreated;
-    use projections::decide::ComputeCommand;
+    use projections::model::ComputeCommand;
 
     use super::*;
 

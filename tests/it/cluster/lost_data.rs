@@ -7,7 +7,7 @@ use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
 use log_format::verify::{LogView, decode};
 use palisade::checkpoints::Checkpoints;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::Cluster;
 use super::membership::{issue_token, remove_host};

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use actuators::firewall::{Desired, Firewall, UseFastPath};
 use log_format::event::{GeoPolicy, GeoProtection};
-use projections::plan::customers::CustomerRules;
-use projections::spans::AddressRange;
+use projections::common::spans::AddressRange;
+use projections::protection::customers::plan::CustomerRules;
 
 use super::world::{LOCAL_ADDRESSES, WIRE, isolated, nft, on_devices};
 use super::{HOUR, NOW, ip, open, open_with};
@@ -105,7 +105,7 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let home = projections::parse_country("DE").unwrap();
+        let home = projections::common::parse_country("DE").unwrap();
         let networks = [(Some(home), "10.77.0.2"), (None, "10.77.0.4")];
         let networks = networks.map(|(country, last)| (country, vec![(ip("10.77.0.2"), ip(last))]));
         firewall.set_customer_countries(networks.into()).unwrap();

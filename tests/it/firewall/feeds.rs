@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use actuators::firewall::{Desired, Firewall, Traffic};
 use log_format::event::PortRange;
-use projections::feeds::{Dropped, read, union};
+use projections::lists::feeds::{Dropped, read, union};
 
 use super::world::{WIRE, isolated, nft, on_devices, set_elements};
 use super::{NOW, expiring_at, full_desired_state, open};

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use actuators::firewall::{Change, Desired, Firewall, adapt_layout};
 use log_format::event::Scope;
-use projections::plan::firewall::AtSystem;
+use projections::protection::firewall::AtSystem;
 
 use super::world::{MAC, WIRE, World, isolated, nft, on_devices};
 use super::{HOUR, NOW, block, open, open_with, unblock};

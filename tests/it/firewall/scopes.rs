@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use actuators::firewall::{Change, Desired, Firewall, Layout, RateLimited, TableState, Traffic};
 use log_format::event::{PortRange, Scope};
-use projections::decide::{Closed, Pair};
-use projections::plan::firewall::{AtSystem, Sparing};
+use projections::protection::firewall::{AtSystem, Sparing};
+use projections::protection::{Closed, Pair};
 
 use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, isolated, nft, on_devices, set_elements};
 use super::{HOUR, NOW, allow, block, ip, open, open_with, provisional};

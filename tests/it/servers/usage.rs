@@ -14,7 +14,7 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 use log_format::time::Timestamp;
-use projections::decide::Month;
+use projections::customers::Month;
 use serde_json::Value;
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 

@@ -9,8 +9,8 @@ use api_types::compute::{
     ServiceState,
 };
 use log_format::event::Privilege;
-use projections::alerts::AlertKind;
-use projections::decide::Rights;
+use projections::access::Rights;
+use projections::common::AlertKind;
 
 use super::ComputeView;
 

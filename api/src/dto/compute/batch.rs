@@ -5,12 +5,11 @@ use api_types::compute::{
     Batch, BatchRefusal, BatchRow, BatchRowState, BatchRowUpdate, ServerName, TaskState,
 };
 use log_format::event::{BatchItemState, Subject};
-use projections::decide;
-use projections::read::{Page, actor_name};
+use projections::common::{Page, actor_name};
 
 use super::{ComputeView, escape_for_display, server_problem};
 
-fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
+fn state_of(batch: &projections::inventory::Batch, subject: &Subject) -> BatchRowState {
     match batch.items.get(&subject.id).map(|item| &item.state) {
         None if !batch.is_cancelled => BatchRowState::Waiting,
         None | Some(BatchItemState::Cancelled) => BatchRowState::Cancelled,
@@ -20,7 +19,7 @@ fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
     }
 }
 
-fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchRow {
+fn row(batch: &projections::inventory::Batch, state: BatchRowState, subject: &Subject) -> BatchRow {
     let mut row = BatchRow {
         server: ServerName::new(subject.id, &subject.name),
         state,
@@ -31,7 +30,7 @@ fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchR
     };
     row.task = item.task.map(|task| task.to_string());
     if let BatchItemState::Refused(code, detail) = &item.state {
-        let text = decide::RefusalText::from_plain_text(escape_for_display(detail));
+        let text = projections::common::RefusalText::from_plain_text(escape_for_display(detail));
         row.refusal = Some(BatchRefusal {
             code: code.clone(),
             detail: text.to_string(),
@@ -45,7 +44,7 @@ fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchR
 }
 
 impl ComputeView<'_> {
-    fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
+    fn update_of(self, batch: &projections::inventory::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
         let task = self.compute.inventory().update_task_in(batch, subject.id)?;
         let running_task = batch
             .items
@@ -59,7 +58,7 @@ impl ComputeView<'_> {
             changed_nothing: task.has_changed_nothing(),
             task_kind: running_task.map(|task| task.work.name().into()),
             step: running_task
-                .and_then(decide::Task::step)
+                .and_then(projections::inventory::Task::step)
                 .map(|step| step.name().into()),
             exit_code: run.and_then(|run| run.exit_code),
             has_output: has_snapshot && run.is_some_and(|run| run.output.is_some()),
@@ -73,7 +72,7 @@ impl ComputeView<'_> {
 
     pub(crate) fn batch(
         self,
-        batch: &decide::Batch,
+        batch: &projections::inventory::Batch,
         pages: &crate::pages::Pages,
         page: Page,
     ) -> Batch {

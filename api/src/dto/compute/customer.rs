@@ -9,8 +9,8 @@ use api_types::compute::{
 };
 use ipnet::IpNet;
 use log_format::event::{GeoProtection, SnapshotPurpose};
-use projections::decide::{Contents, CustomerEntry};
-use projections::read::{self, Cause};
+use projections::customers::{Contents, CustomerEntry};
+use projections::protection::Cause;
 
 /// A network and its entry in a customer's list.
 type ListEntry<'a> = (IpNet, &'a CustomerEntry);
@@ -53,7 +53,7 @@ pub(super) fn customer_contents(contents: &Contents<'_>) -> CustomerContents {
 
 pub(crate) fn customer_address(
     customer: &str,
-    ruling: &read::CustomerRuling,
+    ruling: &projections::protection::Ruling,
     country: Option<log_format::event::Country>,
     has_phones: bool,
 ) -> CustomerAddress {
@@ -94,7 +94,7 @@ fn block_cause(cause: Cause) -> BlockCause {
 }
 
 pub(crate) fn customer_block(
-    block: &read::CustomerBlock<'_>,
+    block: &projections::protection::CustomerBlock<'_>,
     country: Option<log_format::event::Country>,
 ) -> CustomerBlock {
     CustomerBlock {
@@ -112,7 +112,7 @@ pub(crate) fn customer_block(
     }
 }
 
-pub(crate) fn forgotten_line(line: read::StaleDevice<'_>) -> ForgottenLine {
+pub(crate) fn forgotten_line(line: projections::protection::StaleDevice<'_>) -> ForgottenLine {
     ForgottenLine {
         account: crate::dto::shown(line.account),
         source: line.source.to_string(),

@@ -2,7 +2,9 @@
 
 use api_types::Time;
 use api_types::compute::{DeletedServer, RemovedCustomer};
-use projections::decide::{KeptCustomer, KeptServer, Task};
+use projections::copies::KeptServer;
+use projections::customers::KeptCustomer;
+use projections::inventory::Task;
 
 use super::ComputeView;
 

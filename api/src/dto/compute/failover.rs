@@ -5,9 +5,9 @@ use api_types::Time;
 use api_types::compute::{FailoverState, ServerFailover, TaskWait, WaitCode, format_seconds};
 use log_format::event::{Step, TaskKind};
 use log_format::time::Timestamp;
-use projections::decide::{OutageReason, Server, Task};
-use projections::plan::watch::takeover_wait;
-use projections::read::moment;
+use projections::common::moment;
+use projections::failover::plan::watch::takeover_wait;
+use projections::inventory::{OutageReason, Server, Task};
 
 use super::task::describe_wait_for_host;
 use super::{ComputeView, escape_for_display};

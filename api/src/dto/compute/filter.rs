@@ -5,13 +5,12 @@ use std::net::IpAddr;
 
 use api_types::compute::FilteredPackets;
 use log_format::event::{AddressFilter, Filtered, ReachRule};
-use projections::decide;
-use projections::read::filtered_text;
+use projections::networks::filtered_text;
 
 use super::ComputeView;
 
 impl ComputeView<'_> {
-    pub(crate) fn filtered_packets(self, server: &decide::Server) -> Vec<FilteredPackets> {
+    pub(crate) fn filtered_packets(self, server: &projections::inventory::Server) -> Vec<FilteredPackets> {
         let drops = server.profile.address_filter() != AddressFilter::Observe;
         let to_response = |packet: Filtered| FilteredPackets {
             kind: packet.name().into(),
@@ -26,7 +25,7 @@ impl ComputeView<'_> {
             .collect()
     }
 
-    fn command_that_allows(self, server: &decide::Server, packet: Filtered) -> Option<String> {
+    fn command_that_allows(self, server: &projections::inventory::Server, packet: Filtered) -> Option<String> {
         let name = &server.profile.name;
         let customer = &server.profile.customer;
         Some(match packet {
@@ -55,7 +54,7 @@ impl ComputeView<'_> {
     }
 }
 
-fn command_that_opens(server: &decide::Server, address: IpAddr, port: u16) -> Option<String> {
+fn command_that_opens(server: &projections::inventory::Server, address: IpAddr, port: u16) -> Option<String> {
     let network = &server
         .profile
         .addresses()

@@ -6,9 +6,10 @@ use api_types::compute::{Health, HealthState, ServerState, ServerTrouble, Servic
 use log_format::event::{Alert, BackupExclusion, Severity, SnapshotPurpose, SubjectKind};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
-use projections::alerts::AlertKind;
-use projections::decide::{Server, Survival};
-use projections::readiness::{BackupState, backup_state, forecast, gap_of_outcome};
+use projections::alerts::readiness_report::{BackupState, backup_state, forecast, gap_of_outcome};
+use projections::common::AlertKind;
+use projections::failover::Survival;
+use projections::inventory::Server;
 
 use super::ComputeView;
 use crate::ports::ClusterView;

@@ -9,7 +9,10 @@ use api_types::compute::{
 };
 use log_format::event::LeaseAbsence;
 use log_format::ids::HostId;
-use projections::decide::{Dependence, DrainState, Rights, Server};
+use projections::access::Rights;
+use projections::failover::DrainState;
+use projections::inventory::Server;
+use projections::networks::Dependence;
 
 use super::task::is_overdue;
 use super::{ComputeView, escape_for_display, is_former_host, may_see_server};

@@ -2,7 +2,8 @@
 
 use api_types::compute::{Image, ImagePlace};
 use log_format::event::{ImageOffer, PoolRef};
-use projections::decide::{AddedImage, Rights, SYSTEM};
+use projections::access::{Rights, SYSTEM};
+use projections::inventory::AddedImage;
 
 use super::{ComputeView, escape_for_display};
 

@@ -6,10 +6,9 @@ use api_types::compute::{
 };
 use log_format::event;
 use log_format::ids::HostId;
-use projections::alerts::{
-    forwards_lost_text, names_lost_text, unreachable_text,
-};
-use projections::decide::{Server, TunnelState};
+use projections::inventory::Server;
+use projections::networks::{TunnelState, unreachable_text};
+use projections::servers::{forwards_lost_text, names_lost_text};
 
 use super::{ComputeView, escape_for_display, hosts_for_servers};
 
@@ -19,7 +18,7 @@ impl ComputeView<'_> {
     pub(crate) fn offered_network(
         self,
         network: &log_format::event::ServerNetwork,
-        rights: &projections::decide::Rights,
+        rights: &projections::access::Rights,
     ) -> ServerNetwork {
         let is_own = |server: &&Server| {
             rights.has_access_to(&server.profile.customer)

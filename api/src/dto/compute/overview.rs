@@ -8,8 +8,9 @@ use api_types::compute::{
 };
 use engine_protocol::Space;
 use log_format::ids::HostId;
-use projections::decide::{Rights, SYSTEM};
-use projections::readiness::{self, GapKind, MemoryInUse, forecast};
+use projections::access::{Rights, SYSTEM};
+use projections::alerts::readiness_report as readiness;
+use projections::alerts::readiness_report::{GapKind, MemoryInUse, forecast};
 
 use super::{ComputeView, health_of_rows, may_see_server};
 use crate::ports::ClusterView;

@@ -3,7 +3,7 @@
 use api_types::compute::{CheckState, Point, PointCheck, ServerBackup, ServerExposure, ServerName};
 use log_format::event::{self, SnapshotPurpose};
 use log_format::ids::ServerId;
-use projections::decide::Server;
+use projections::inventory::Server;
 
 use super::{ComputeView, server_problem};
 

@@ -8,8 +8,8 @@ use api_types::compute::{
 };
 use engine_protocol::{PortVisit, PortVisits};
 use log_format::event::{Forward, InboundPorts, OpenTo, PortRule, Protocol};
-use projections::decide::Server;
-use projections::plan::inbound::sip_ports;
+use projections::inventory::Server;
+use projections::protection::inbound::sip_ports;
 
 use super::ComputeView;
 

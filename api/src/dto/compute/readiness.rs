@@ -10,12 +10,13 @@ use log_format::event::{
     BackupExclusion, Defaults, Destination, FailoverMode, PhonesBack, Privilege,
 };
 use log_format::ids::ServerId;
-use projections::cluster_view::ClusterView;
-use projections::decide::{DefaultsChange, EffectiveDefaults, Rights, Server, Survival};
-use projections::readiness::{
-    self, BackupState, BackupSummary, Gap, GapKind, HostForecast, MemoryInUse, forecast,
-    gap_of_outcome,
-};
+use projections::access::Rights;
+use projections::alerts::readiness_report as readiness;
+use projections::alerts::readiness_report::{BackupState, BackupSummary, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome};
+use projections::cluster::cluster_view::ClusterView;
+use projections::copies::DefaultsChange;
+use projections::failover::Survival;
+use projections::inventory::{EffectiveDefaults, Server};
 
 use super::ComputeView;
 

@@ -9,7 +9,9 @@ use api_types::compute::{
 use log_format::event::{self, Destination, Selection, SnapshotPurpose, TaskKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::decide::{self, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState, Task};
+use projections::access::Rights;
+use projections::copies::{MIN_CYCLE_WITH_START_TIME, RunState, ScheduleState};
+use projections::inventory::Task;
 
 use super::{ComputeView, escape_for_display, server_problem, site_of, transfer_rate};
 
@@ -180,11 +182,11 @@ impl ComputeView<'_> {
             })
     }
 
-    fn run_duration(self, run: &decide::Run) -> Duration {
+    fn run_duration(self, run: &projections::copies::Run) -> Duration {
         run.ended_at.unwrap_or(self.now).since(run.started_at)
     }
 
-    pub(crate) fn run(self, run: &decide::Run) -> Run {
+    pub(crate) fn run(self, run: &projections::copies::Run) -> Run {
         let is_live = |id| {
             self.compute
                 .inventory().task(id)

@@ -12,11 +12,11 @@ use api_types::compute::{
 };
 use engine_protocol::Usage;
 use log_format::event::{self, Condition, ServerOption};
-use projections::decide::{self, ServerPhase};
+use projections::inventory::ServerPhase;
 
 use super::{ComputeView, escape_for_display, server_problem, site_of};
 
-const fn failure(server: &decide::Server) -> Option<&event::Problem> {
+const fn failure(server: &projections::inventory::Server) -> Option<&event::Problem> {
     if let Condition::Failed(problem) = &server.condition.0 {
         Some(problem)
     } else {
@@ -24,7 +24,7 @@ const fn failure(server: &decide::Server) -> Option<&event::Problem> {
     }
 }
 
-const fn running_mac(server: &decide::Server) -> Option<event::Mac> {
+const fn running_mac(server: &projections::inventory::Server) -> Option<event::Mac> {
     if let Condition::Running(mac) = &server.condition.0 {
         *mac
     } else {
@@ -37,7 +37,7 @@ fn firmware(options: &[ServerOption]) -> Firmware {
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn server(self, server: &decide::Server) -> Server {
+    pub(crate) fn server(self, server: &projections::inventory::Server) -> Server {
         let reason = self.why_fenced_by_majority(server);
         let fence = self
             .compute
@@ -79,7 +79,7 @@ impl ComputeView<'_> {
         }
     }
 
-    fn settings_and_state(self, server: &decide::Server) -> Server {
+    fn settings_and_state(self, server: &projections::inventory::Server) -> Server {
         let profile = &server.profile;
         let primary = server.profile.addresses().next();
         let state = self.displayed_state(server);
@@ -164,7 +164,7 @@ impl ComputeView<'_> {
             rules: rule_overrides(profile),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().into(),
-            replication_jobs: self.job_names(server, decide::ScheduleState::is_replication),
+            replication_jobs: self.job_names(server, projections::copies::ScheduleState::is_replication),
             backup_jobs: self.job_names(server, |plan| !plan.is_replication()),
             recovery: self.recovery_status(server),
             backup: self.newest_backup(server),
@@ -176,14 +176,14 @@ impl ComputeView<'_> {
         }
     }
 
-    fn newest_open_task_id(self, server: &decide::Server) -> Option<String> {
+    fn newest_open_task_id(self, server: &projections::inventory::Server) -> Option<String> {
         self.compute
             .inventory().open_tasks()
             .rfind(|task| task.server() == Some(server.id))
             .map(|task| task.id.to_string())
     }
 
-    fn endings_without_output(self, server: &decide::Server) -> Option<ServerEndings> {
+    fn endings_without_output(self, server: &projections::inventory::Server) -> Option<ServerEndings> {
         let endings = self.health_if_on(server)?.endings.clone()?;
         Some(ServerEndings {
             last_output: Vec::new(),
@@ -192,7 +192,7 @@ impl ComputeView<'_> {
     }
 
     /// The state of a server's telephone service. Off the network, it answers only its own host.
-    fn service(self, server: &decide::Server, state: &ServerState) -> Service {
+    fn service(self, server: &projections::inventory::Server, state: &ServerState) -> Service {
         let mut service = self
             .health_if_on(server)
             .map(|health| health.service.clone())
@@ -224,8 +224,8 @@ impl ComputeView<'_> {
     /// The names of the scheduled jobs of one kind (replication or backup) that include a server.
     fn job_names(
         self,
-        server: &decide::Server,
-        is_of_kind: fn(&decide::ScheduleState) -> bool,
+        server: &projections::inventory::Server,
+        is_of_kind: fn(&projections::copies::ScheduleState) -> bool,
     ) -> Vec<String> {
         let plans = self
             .compute
@@ -236,7 +236,7 @@ impl ComputeView<'_> {
 
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
     /// A point at a site counts only without one in the cluster, since no failover can use it.
-    pub(crate) fn recovery_status(self, server: &decide::Server) -> Option<ServerRecovery> {
+    pub(crate) fn recovery_status(self, server: &projections::inventory::Server) -> Option<ServerRecovery> {
         let replication_plans = |is_to_site: bool| {
             let replicating = self
                 .compute
@@ -274,7 +274,7 @@ impl ComputeView<'_> {
         })
     }
 
-    fn shared_with(self, server: &decide::Server) -> Option<Vec<HostName>> {
+    fn shared_with(self, server: &projections::inventory::Server) -> Option<Vec<HostName>> {
         let hosts = self
             .compute
             .inventory().sharing_hosts(server)
@@ -286,7 +286,7 @@ impl ComputeView<'_> {
 
     pub(crate) fn server_with_usage(
         self,
-        server: &decide::Server,
+        server: &projections::inventory::Server,
         usage: Option<&Usage>,
     ) -> ServerWithUsage {
         let storage = ServerStorage {

@@ -1,15 +1,16 @@
 //! API responses about whether a telephone system answers, and about its phones and trunks.
 
 use api_types::compute::ServerState;
-use projections::alerts::{AlertKind, OffNetwork, off_network_cause};
-use projections::decide::{self, ServerPhase};
+use projections::alerts::{OffNetwork, off_network_cause};
+use projections::common::AlertKind;
+use projections::inventory::ServerPhase;
 
 use super::ComputeView;
 use crate::ports::{ServerCondition, ServerHealth};
 
 impl<'a> ComputeView<'a> {
     /// The latest health report on a server from its host.
-    pub(crate) fn health_of(self, server: &decide::Server) -> Option<&'a ServerHealth> {
+    pub(crate) fn health_of(self, server: &projections::inventory::Server) -> Option<&'a ServerHealth> {
         let (_, report) = self
             .health
             .iter()
@@ -18,7 +19,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// Like [`Self::health_of`], but `None` for a server that is switched off.
-    pub(crate) fn health_if_on(self, server: &decide::Server) -> Option<&'a ServerHealth> {
+    pub(crate) fn health_if_on(self, server: &projections::inventory::Server) -> Option<&'a ServerHealth> {
         if server.is_on {
             self.health_of(server)
         } else {
@@ -27,7 +28,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// Why a server is off the network although it runs and its host is reachable.
-    pub(crate) fn off_network(self, server: &decide::Server) -> Option<OffNetwork> {
+    pub(crate) fn off_network(self, server: &projections::inventory::Server) -> Option<OffNetwork> {
         let health = self
             .health_of(server)
             .filter(|health| health.log_since == server.condition.1);
@@ -39,7 +40,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The state of a server that does not serve, derived from its open alerts.
-    fn state_from_alerts(self, server: &decide::Server) -> Option<ServerState> {
+    fn state_from_alerts(self, server: &projections::inventory::Server) -> Option<ServerState> {
         let server_id = server.id.to_string();
         let open = self.views.mail.alerts.open().map(|open| &open.alert);
         open.filter(|alert| alert.subject.id == server_id)
@@ -55,7 +56,7 @@ impl<'a> ComputeView<'a> {
 
     /// Whether this host has been without a leader for so long that a server's lease may have
     /// ended. A server that its gateway keeps on the network is shown as its host reports it.
-    fn may_be_unplugged(self, server: &decide::Server) -> bool {
+    fn may_be_unplugged(self, server: &projections::inventory::Server) -> bool {
         let is_reported_by_host =
             || self.compute.failover().is_kept_by_gateway(server) && self.health_of(server).is_some();
         server.is_on
@@ -65,12 +66,12 @@ impl<'a> ComputeView<'a> {
             && !is_reported_by_host()
     }
 
-    fn is_stale_for(self, server: &decide::Server) -> bool {
+    fn is_stale_for(self, server: &projections::inventory::Server) -> bool {
         self.compute.failover().lease_length(server.place.host) < self.staleness
     }
 
     /// Whether a server answers on the phones' network, unless the log may be behind on that.
-    pub(super) fn answers_standbys(self, server: &decide::Server) -> Option<bool> {
+    pub(super) fn answers_standbys(self, server: &projections::inventory::Server) -> Option<bool> {
         let answer = self.compute.networks().probe_answer_of(server.id)?;
         if self.is_stale_for(server) {
             None
@@ -81,7 +82,7 @@ impl<'a> ComputeView<'a> {
 
     /// The state that users see: that of the log, unless the server's host sees that it does not
     /// serve.
-    pub(crate) fn displayed_state(self, server: &decide::Server) -> ServerState {
+    pub(crate) fn displayed_state(self, server: &projections::inventory::Server) -> ServerState {
         let state = self.compute.inventory().state_of(server);
         let host_answers = self.is_active(server.place.host)
             && self.compute.inventory().capabilities_of(server.place.host).is_ok();

@@ -7,7 +7,8 @@ use api_types::compute::{
 };
 use log_format::event::{self, SiteRole, SourcePolicy};
 use log_format::ids::ServerId;
-use projections::decide::{Server, SiteState};
+use projections::inventory::Server;
+use projections::sites::SiteState;
 
 use super::{ComputeView, escape_for_display, server_problem, site_of};
 use crate::ports::{PointAtSite, SiteInventory};

@@ -7,8 +7,8 @@ use api_types::compute::{
 };
 use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
 use log_format::event::{self, Limiter, Output, PoolChange, Rate, Step, TaskOutcome};
-use projections::decide::{self, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
-use projections::read::actor_name;
+use projections::common::actor_name;
+use projections::copies::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 
 use super::server::server_stop;
 use super::{ComputeView, cause, escape_for_display, server_problem};
@@ -50,7 +50,7 @@ pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
 }
 
 impl<'a> ComputeView<'a> {
-    pub(crate) fn task(self, task: &decide::Task) -> Task {
+    pub(crate) fn task(self, task: &projections::inventory::Task) -> Task {
         let progress = self
             .progress
             .iter()
@@ -162,7 +162,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The recovery point or backup that a scheduled job's task has made.
-    fn point_made_by(self, task: &decide::Task) -> Option<&'a event::RecoveryPoint> {
+    fn point_made_by(self, task: &projections::inventory::Task) -> Option<&'a event::RecoveryPoint> {
         task.run().and_then(|_| match task.repository {
             Some(_) => self
                 .compute
@@ -176,7 +176,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The server that a task works on, under its current name if the server still exists.
-    fn task_server(self, task: &decide::Task) -> Option<ServerName> {
+    fn task_server(self, task: &projections::inventory::Task) -> Option<ServerName> {
         let subject = task.subject.as_ref()?;
         let name = self
             .compute
@@ -186,7 +186,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// Why a running task makes no progress, if the cluster's state shows a reason.
-    fn waiting_reason(self, task: &decide::Task) -> Option<(TaskWait, String)> {
+    fn waiting_reason(self, task: &projections::inventory::Task) -> Option<(TaskWait, String)> {
         task.step()?;
         if let Some(host) = self.compute.inventory().host_with_blocking_leftover(task) {
             return Some(describe_wait_for_host(
@@ -205,7 +205,7 @@ impl<'a> ComputeView<'a> {
 
     /// How many phones have registered again: the count in the log, or the host's live count while
     /// the task waits for them.
-    pub(super) fn phones_back(self, task: &decide::Task) -> Option<PhonesBack> {
+    pub(super) fn phones_back(self, task: &projections::inventory::Task) -> Option<PhonesBack> {
         let live_count = || {
             let server = self.compute.inventory().server(task.server()?)?;
             if !self.compute.servers().awaits_phones(task, self.now) {
@@ -224,7 +224,7 @@ impl<'a> ComputeView<'a> {
             .filter(|count| count.phones > 0)
     }
 
-    pub(super) fn idle_wait(self, task: &decide::Task) -> Option<IdleWait> {
+    pub(super) fn idle_wait(self, task: &projections::inventory::Task) -> Option<IdleWait> {
         if !task.awaits_idle() {
             return None;
         }
@@ -261,17 +261,17 @@ pub(super) fn describe_wait_for_host(code: WaitCode, host: String) -> (TaskWait,
 
 /// Whether a deletion has completed without stopping the server, so that its volume is still on the
 /// host.
-fn leaves_volume(task: &decide::Task) -> bool {
+fn leaves_volume(task: &projections::inventory::Task) -> bool {
     task.work == event::TaskKind::Delete
         && matches!(task.end, Some((_, TaskOutcome::Completed)))
         && task.result_of(Step::Stop).is_none()
 }
 
-pub(super) fn is_overdue(task: &decide::Task) -> bool {
+pub(super) fn is_overdue(task: &projections::inventory::Task) -> bool {
     task.output_of(Step::AwaitIdle) == Some(&Output::Overdue)
 }
 
-fn can_cancel(task: &decide::Task) -> bool {
+fn can_cancel(task: &projections::inventory::Task) -> bool {
     task.end.is_none()
         && !task.target_owns_server()
         && task.step() != Some(Step::CheckArrival)
@@ -288,7 +288,7 @@ fn can_cancel(task: &decide::Task) -> bool {
             ))
 }
 
-fn uploaded_bytes(task: &decide::Task) -> Option<u64> {
+fn uploaded_bytes(task: &projections::inventory::Task) -> Option<u64> {
     if let Output::Uploaded(bytes) = task.output_of(Step::Upload)? {
         Some(*bytes)
     } else {
@@ -304,7 +304,7 @@ fn stop_result(output: &Output) -> Option<ServerStop> {
     }
 }
 
-fn fenced_clients(task: &decide::Task) -> Vec<String> {
+fn fenced_clients(task: &projections::inventory::Task) -> Vec<String> {
     let Some(Output::Fenced(clients)) = task.output_of(Step::Fence) else {
         return Vec::new();
     };
@@ -314,7 +314,7 @@ fn fenced_clients(task: &decide::Task) -> Vec<String> {
         .collect()
 }
 
-fn failure_and_canceller(task: &decide::Task) -> (Option<&event::Problem>, Option<String>) {
+fn failure_and_canceller(task: &projections::inventory::Task) -> (Option<&event::Problem>, Option<String>) {
     match &task.end {
         None => (task.problem.as_ref(), None),
         Some((_, TaskOutcome::Completed)) => (None, None),
@@ -323,7 +323,7 @@ fn failure_and_canceller(task: &decide::Task) -> (Option<&event::Problem>, Optio
     }
 }
 
-fn answers_unknown_sources(task: &decide::Task) -> Option<bool> {
+fn answers_unknown_sources(task: &projections::inventory::Task) -> Option<bool> {
     task.output_of(Step::Try)
         .filter(|output| output.has_answered())
         .map(|output| *output == Output::Reached)

@@ -2,7 +2,7 @@
 
 use api_types::compute::{ServerTestCalls, TestCall, TestCallMode};
 use log_format::event::TestCallSetting;
-use projections::decide::{RecordedTestCall, TestCalls};
+use projections::inventory::{RecordedTestCall, TestCalls};
 
 pub(crate) fn server_test_calls(calls: &TestCalls) -> ServerTestCalls {
     let (mode, account) = match &calls.setting {

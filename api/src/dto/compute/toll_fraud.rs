@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use api_types::compute::{OpenToFraud, TollFraudProtection};
 use log_format::event::Trunks;
-use projections::decide::{Server, TollGap};
+use projections::inventory::Server;
+use projections::servers::TollGap;
 
 use super::ComputeView;
 

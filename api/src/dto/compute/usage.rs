@@ -5,7 +5,9 @@ use std::time::Duration;
 use api_types::compute::{MonthUsage, UsageRow};
 use log_format::event::{ServerUsage, Subject, Usage};
 use log_format::time::Timestamp;
-use projections::decide::{Compute, Downtime, Month, UsageBook};
+use projections::customers::{Month, UsageBook};
+use projections::model::Compute;
+use projections::servers::Downtime;
 
 const KIB_SECONDS_PER_GIB_HOUR: f64 = 1_048_576.0 * 3_600.0;
 

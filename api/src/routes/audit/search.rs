@@ -2,7 +2,7 @@
 
 use log_format::ids::LogIndex;
 use projections::audit::{Filter, Outcome, Query, Reader, SearchTerm, kept_since};
-use projections::decide::normalise_email;
+use projections::common::normalise_email;
 use serde::Deserialize;
 
 use crate::error::ApiError;

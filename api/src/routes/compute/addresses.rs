@@ -6,7 +6,7 @@ use api_types::access::Written;
 use api_types::compute::{PostServerAddress, PutServerAddress};
 use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use projections::decide::{CommandBody, ComputeCommand};
+use projections::model::{CommandBody, ComputeCommand};
 
 use super::server::parse_nic_request;
 use super::{parse_field, probes};

@@ -10,11 +10,13 @@ use log_format::event::{
     BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, ServerSpec, SnapshotPurpose, StoreKind,
 };
 use log_format::ids::{ClusterId, RecoveryPointId, ServerId};
-use projections::decide::{
-    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundRecoveryPoint, IncomingServer,
-    NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
-};
-use projections::plan::manifests::Manifests;
+use projections::access::SYSTEM;
+use projections::common::Refused;
+use projections::inventory::DEFAULT_GRACE;
+use projections::model::{CommandBody, Compute, ComputeCommand, RemoteCommand, Trusted};
+use projections::networks::NicRequest;
+use projections::servers::plan::manifests::Manifests;
+use projections::servers::{FoundRecoveryPoint, IncomingServer};
 
 use super::archives::{nic_for, settings_not_kept};
 use super::server_access::api_error;

@@ -21,12 +21,12 @@ use log_format::event::{
     GuestAccess, Privilege, Problem, ProblemCode, RecoveryPoint, ServerOption, ServerSpec,
 };
 use log_format::ids::TaskId;
-use projections::decide::RefusalText;
-use projections::decide::{
-    CommandBody, ComputeCommand, IncomingServer, NewImport, NicRequest, Refused, RemoteCommand,
-    SYSTEM, Trusted, dropped_settings, normalise_name,
-};
-use projections::plan::manifests::Manifests;
+use projections::access::SYSTEM;
+use projections::common::{RefusalText, Refused, normalise_name};
+use projections::model::{CommandBody, ComputeCommand, RemoteCommand, Trusted};
+use projections::networks::NicRequest;
+use projections::servers::plan::manifests::Manifests;
+use projections::servers::{IncomingServer, NewImport, dropped_settings};
 use warp::reply::Response;
 
 use self::head::Head;

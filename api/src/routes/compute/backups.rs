@@ -8,10 +8,9 @@ use api_types::routes::{self, BackupListQuery, JsonBody, RemoveDatasetQuery, Url
 use http::StatusCode;
 use log_format::event::{Dataset, PoolRef, RecoveryPoint, Retention, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
-use projections::decide::RefusalText;
-use projections::decide::{
-    CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, normalise_name,
-};
+use projections::common::{RefusalText, normalise_name};
+use projections::model::{CommandBody, ComputeCommand, RemoteCommand, Trusted};
+use projections::servers::NewRestore;
 
 use super::archives::settings_not_kept_by_task;
 use super::repositories::{self, NewRepository};

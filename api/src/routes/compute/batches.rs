@@ -8,12 +8,11 @@ use api_types::routes::{self, JsonBody, PageQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{BatchAction, BatchWork, Privilege, UpdateCommand};
 use log_format::ids::{BatchId, ServerId};
-use projections::decide::RefusalText;
-use projections::decide::{
-    BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS,
-    MAX_BATCH_SERVERS, Refused, SYSTEM, Task,
-};
-use projections::read::{Page, ReadModels};
+use projections::access::SYSTEM;
+use projections::common::{Page, RefusalText, Refused};
+use projections::inventory::Task;
+use projections::model::{CommandBody, ComputeCommand, ReadModels};
+use projections::tasks::{BatchCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, MAX_BATCH_SERVERS};
 
 use super::idle::idle_deadline;
 use super::{

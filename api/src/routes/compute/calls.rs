@@ -14,7 +14,7 @@ use api_types::compute::{
 };
 use api_types::routes::{self, CallListQuery, QualityQuery, TraceQuery, UrlQuery};
 use http::StatusCode;
-use projections::decide::Refused;
+use projections::common::Refused;
 use warp::reply::Response;
 
 use self::fan_out::{Scope, query_calls};

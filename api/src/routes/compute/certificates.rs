@@ -10,10 +10,10 @@ use api_types::routes::{self, CertificateListQuery, JsonBody, UrlQuery};
 use http::StatusCode;
 use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CredentialKind};
 use log_format::time::Timestamp;
-use projections::decide::{
-    Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme,
-    normalise_email, normalize_dns_name, short_name,
-};
+use projections::access::{Rights, SYSTEM};
+use projections::common::{Refused, normalise_email, short_name};
+use projections::model::ComputeCommand;
+use projections::networks::{Certificate, CertificateCommand, check_acme, normalize_dns_name};
 
 use super::{find_server, paginate, require_all_customers};
 use crate::dto::compute::{ComputeView, escape_for_display};

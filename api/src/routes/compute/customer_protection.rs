@@ -9,8 +9,11 @@ use api_types::compute::{
 use api_types::routes::{self, CustomerBlockQuery, JsonBody, PageQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{AddressList, GeoPolicy, GeoProtection, Text};
-use projections::decide::{ComputeCommand, CustomerCommand, Refused, SYSTEM, quoted, short_name};
-use projections::read::CustomerView;
+use projections::access::SYSTEM;
+use projections::common::{Refused, quoted, short_name};
+use projections::customers::CustomerCommand;
+use projections::model::ComputeCommand;
+use projections::protection::CustomerView;
 
 use super::{paginate, parse_choice, parse_field, requested_page};
 use crate::dto::compute::{
@@ -89,7 +92,7 @@ async fn list_blocks(
     context.json(&context.view(|views| {
         let mut blocks = CustomerView::new(views.protection_views(), &customer, now).blocks();
         blocks.retain(|block| offices.is_none_or(|wanted| block.has_phones == wanted));
-        let show = |block: projections::read::CustomerBlock<'_>| {
+        let show = |block: projections::protection::CustomerBlock<'_>| {
             customer_block(&block, context.country_of(block.row.address))
         };
         paginate(
@@ -285,7 +288,7 @@ async fn set_countries(
         policy.map_or("off", GeoPolicy::name)
     })?;
     let parse = |code: &String| {
-        let country = projections::parse_country(&code.trim().to_ascii_uppercase());
+        let country = projections::common::parse_country(&code.trim().to_ascii_uppercase());
         country.ok_or_else(|| {
             ApiError::invalid_field(
                 "countries",

@@ -5,10 +5,11 @@ use api_types::compute::{CustomerChanged, PostSuspension};
 use api_types::routes::{self, JsonBody, RemoveCustomerQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::CustomerRemoved;
-use projections::decide::{
-    CommandBody, ComputeCommand, CustomerCommand, SYSTEM, Server, ServerPhase, short_name,
-};
-use projections::read::ReadModels;
+use projections::access::SYSTEM;
+use projections::common::short_name;
+use projections::customers::CustomerCommand;
+use projections::inventory::{Server, ServerPhase};
+use projections::model::{CommandBody, ComputeCommand, ReadModels};
 
 use super::has_settled_power_state;
 use crate::dto::compute::ComputeView;

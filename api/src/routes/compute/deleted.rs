@@ -10,11 +10,10 @@ use api_types::compute::{
 use api_types::routes::{self, JsonBody, PageQuery, PurgeQuery, UrlQuery};
 use http::StatusCode;
 use log_format::ids::ServerId;
-use projections::decide::{
-    CommandBody, ComputeCommand, CustomerCommand, CustomerStage, KeptCustomer, Refused, Rights,
-    short_name,
-};
-use projections::read::ReadModels;
+use projections::access::Rights;
+use projections::common::{Refused, short_name};
+use projections::customers::{CustomerCommand, CustomerStage, KeptCustomer};
+use projections::model::{CommandBody, ComputeCommand, ReadModels};
 
 use super::{
     find_by_prefix, has_settled_power_state, paginate, requested_page, require_all_customers,

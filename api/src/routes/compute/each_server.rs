@@ -5,7 +5,8 @@ use std::sync::Arc;
 use api_types::compute::{HostTasksStarted, SkippedServer};
 use http::StatusCode;
 use log_format::ids::{ServerId, TaskId};
-use projections::decide::{CommandBody, ComputeCommand, RefusalText};
+use projections::common::RefusalText;
+use projections::model::{CommandBody, ComputeCommand};
 
 use super::request_missing_bridge_reports;
 use crate::app::App;

@@ -5,7 +5,10 @@ use api_types::compute::{PostForwardsMove, PostServerForward};
 use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{Forward, PortRange, Protocol};
-use projections::decide::{ComputeCommand, RefusalText, RoutingCommand, SYSTEM, quoted};
+use projections::access::SYSTEM;
+use projections::common::{RefusalText, quoted};
+use projections::model::ComputeCommand;
+use projections::networks::RoutingCommand;
 
 use super::parse_field;
 use crate::error::ApiError;

@@ -9,9 +9,9 @@ use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{Privilege, Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{
-    CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Server, Task,
-};
+use projections::inventory::{Server, Task};
+use projections::model::{CommandBody, ComputeCommand};
+use projections::tasks::{DEFAULT_DEADLINE_SECONDS, IdleWork};
 
 use super::each_server::{ServerAction, TaskPerServer};
 use super::idle::{command_for, fetch_health_for_waiting_tasks, idle_deadline};

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use api_types::compute::PostWhenIdle;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Task};
+use projections::inventory::Task;
+use projections::model::ComputeCommand;
+use projections::tasks::{DEFAULT_DEADLINE_SECONDS, IdleWork};
 
 use super::phones::fetch_health;
 use crate::app::App;

@@ -7,10 +7,11 @@ use api_types::routes::{self, JsonBody, PageQuery, UrlQuery};
 use engine_protocol::ServerSource;
 use http::StatusCode;
 use log_format::event::{ImageOffer, Source};
-use projections::decide::{
-    AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, short_name,
-};
-use projections::read::ReadModels;
+use projections::access::{Rights, SYSTEM};
+use projections::common::{Refused, short_name};
+use projections::inventory::AddedImage;
+use projections::model::{ComputeCommand, ReadModels};
+use projections::servers::NewImage;
 
 use super::{find_server, named_or_local_host, paginate, requested_page};
 use crate::dto::compute::ComputeView;

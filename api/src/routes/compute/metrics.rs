@@ -3,7 +3,7 @@
 use api_types::compute::{HostLoad, ServerHistory};
 use api_types::routes::{self, HistoryQuery, UrlQuery};
 use log_format::ids::HostId;
-use projections::decide::Refused;
+use projections::common::Refused;
 
 use super::phones::answering_hosts;
 use super::{find_host, find_server};

@@ -12,11 +12,11 @@ use log_format::event::ImageOffer;
 use log_format::event::{
     AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, ServerNetwork,
 };
-use projections::decide::RefusalText;
-use projections::decide::{
-    ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM,
-    quoted, short_name,
-};
+use projections::access::SYSTEM;
+use projections::common::{RefusalText, quoted, short_name};
+use projections::customers::NetworkOffer;
+use projections::model::ComputeCommand;
+use projections::networks::{NetworkChange, NewRouting, PolicyChange, RoutingCommand};
 
 use super::{paginate, parse_field, request_bridge_reports, requested_page};
 use crate::dto::compute::{ComputeView, hosts_for_servers};

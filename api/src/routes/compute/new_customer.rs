@@ -18,12 +18,13 @@ use log_format::event::{
     ServerOption, Source, UserCreated,
 };
 use log_format::ids::{LogIndex, ServerId, UserId};
-use projections::decide::RefusalText;
-use projections::decide::{
-    CommandBody, ComputeCommand, CustomerCommand, NewServer, NicRequest, NoCopiesReason, Part,
-    Rights, SYSTEM, normalise_email, normalise_name, short_name,
-};
-use projections::read::ReadModels;
+use projections::access::{Rights, SYSTEM};
+use projections::common::{RefusalText, normalise_email, normalise_name, short_name};
+use projections::customers::CustomerCommand;
+use projections::model::{CommandBody, ComputeCommand, Part, ReadModels};
+use projections::networks::NicRequest;
+use projections::servers::NewServer;
+use projections::tasks::NoCopiesReason;
 
 use super::quotas::{description_command, limits_command, parse_quotas};
 
@@ -321,7 +322,7 @@ fn first_server_source(
         None => RefusalText::advised(
             format!(
                 "{} is no image for containers",
-                projections::decide::quoted(&image_name)
+                projections::common::quoted(&image_name)
             ),
             "`palisade image list` shows them",
         ),
@@ -344,7 +345,7 @@ fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
     }
     let advice = format!(
         "{} is no template; GET /templates lists them",
-        projections::decide::quoted(name)
+        projections::common::quoted(name)
     );
     Err(ApiError::invalid_field("template", advice))
 }

@@ -6,7 +6,7 @@ use log_format::event::{
     Cpus, HealthCheckSetting, HomeCountry, OtherServers, OwnFailover, ReplicationInterval,
     ServerOption, Swap, TrunkPrefixes, Trunks,
 };
-use projections::decide::{RefusalText, quoted};
+use projections::common::{RefusalText, quoted};
 
 use super::{find_server, parse_choice};
 use crate::error::ApiError;

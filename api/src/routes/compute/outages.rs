@@ -5,7 +5,8 @@ use api_types::compute::{Outage, OutageCause};
 use api_types::routes::{self, OutageListQuery, UrlQuery};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
-use projections::decide::{OutageRecord, quoted};
+use projections::common::quoted;
+use projections::servers::OutageRecord;
 
 use super::{find_server, paginate};
 use crate::dto::compute::ComputeView;

@@ -4,7 +4,7 @@ use api_types::compute::{HostUsage, Overview};
 use api_types::routes;
 use futures_util::future::{join, join_all};
 use log_format::ids::HostId;
-use projections::decide::HostState;
+use projections::cluster::HostState;
 
 use super::phones::{FetchedHealth, answering_hosts};
 use super::readiness::fetch_memory;

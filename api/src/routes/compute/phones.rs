@@ -9,8 +9,11 @@ use api_types::routes::{self, PageQuery, PhoneListQuery, UrlQuery};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
-use projections::decide::{HostState, Rights, Server};
-use projections::read::{Page, ReadModels};
+use projections::access::Rights;
+use projections::cluster::HostState;
+use projections::common::Page;
+use projections::inventory::Server;
+use projections::model::ReadModels;
 
 use super::{find_server, requested_page};
 use crate::app::App;

@@ -7,8 +7,10 @@ use engine_protocol::PortVisits;
 use http::StatusCode;
 use log_format::event::{OpenTo, PortRange, Protocol};
 use log_format::ids::ServerId;
-use projections::decide::{ComputeCommand, PortsChange, Refused, RoutingCommand, quoted};
-use projections::plan::inbound::sip_ports;
+use projections::common::{Refused, quoted};
+use projections::model::ComputeCommand;
+use projections::networks::{PortsChange, RoutingCommand};
+use projections::protection::inbound::sip_ports;
 
 use super::phones::answering_hosts;
 use super::{find_server, parse_field};

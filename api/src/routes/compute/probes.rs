@@ -5,10 +5,8 @@ use std::net::IpAddr;
 
 use log_format::event::Mac;
 use log_format::ids::LogIndex;
-use projections::decide::{
-    AddressClaim, CommandBody, ComputeCommand, Part, Probed, Refused, Unprobed,
-};
-use projections::read::ReadModels;
+use projections::common::{Refused, Unprobed};
+use projections::model::{AddressClaim, CommandBody, ComputeCommand, Part, Probed, ReadModels};
 
 use crate::app::App;
 use crate::error::ApiError;

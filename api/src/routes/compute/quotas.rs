@@ -5,9 +5,11 @@ use api_types::compute::{ClusterCapacity, CustomerQuotas, PatchCustomer, PutCapa
 use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{Privilege, Resource, ServerOption, Swap};
-use projections::decide::{
-    ComputeCommand, CustomerCommand, DescriptionChange, Refused, SYSTEM, Server, short_name,
-};
+use projections::access::SYSTEM;
+use projections::common::{Refused, short_name};
+use projections::customers::{CustomerCommand, DescriptionChange};
+use projections::inventory::Server;
+use projections::model::ComputeCommand;
 
 use super::phones::FetchedHealth;
 use crate::dto::compute::{ComputeView, health_of_rows};

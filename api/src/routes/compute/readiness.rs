@@ -8,10 +8,12 @@ use futures_util::future::{join, join_all};
 use http::StatusCode;
 use log_format::event::{BackupTarget, FailoverMode, ReplicationInterval};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{
-    CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS, quoted,
-};
-use projections::readiness::MemoryInUse;
+use projections::alerts::readiness_report::MemoryInUse;
+use projections::common::quoted;
+use projections::copies::DefaultsChange;
+use projections::inventory::MAX_DEADLINE_SECONDS;
+use projections::model::{CommandBody, ComputeCommand};
+use projections::tasks::IdleWork;
 
 use super::each_server::{ServerAction, TaskPerServer};
 use super::options::parse_copy_every;

@@ -8,9 +8,9 @@ use api_types::routes::{self, JsonBody};
 use engine_protocol::{Password, RepositorySecrets};
 use http::StatusCode;
 use log_format::event::{Dataset, PoolRef, Privilege, Repository, Retention, Sealed};
-use projections::decide::{
-    CommandBody, ComputeCommand, Refused, RemoteCommand, check_repository_location, quoted,
-};
+use projections::common::{Refused, quoted};
+use projections::copies::check_repository_location;
+use projections::model::{CommandBody, ComputeCommand, RemoteCommand};
 
 use super::backups::{first_pool, parse_keep_last};
 use super::server_access::api_error;

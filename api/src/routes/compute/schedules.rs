@@ -14,12 +14,10 @@ use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::{Destination, FailoverMode, FailoverPolicy, Rate, Schedule, Selection};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::RefusalText;
-use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, MIN_CYCLE_WITH_START_TIME, Refused,
-    ScheduleDefinition, ScheduleState, Task, link_mbps, short_name,
-};
-use projections::read::ReadModels;
+use projections::common::{Calendar, RefusalText, Refused, short_name};
+use projections::copies::{DEFAULT_POINTS_KEPT, MIN_CYCLE_WITH_START_TIME, ScheduleDefinition, ScheduleState, link_mbps};
+use projections::inventory::Task;
+use projections::model::{CommandBody, ComputeCommand, ReadModels};
 use serde::Serialize;
 
 use super::sites::{find_site, site_error};

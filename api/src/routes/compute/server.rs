@@ -12,10 +12,13 @@ use log_format::event::{
     BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, ServerOption, Source,
 };
 use log_format::ids::{LogIndex, ServerId};
-use projections::decide::{
-    ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Refused, Rights, Server,
-    ServerChange, quoted, short_name,
-};
+use projections::access::Rights;
+use projections::common::{Refused, quoted, short_name};
+use projections::inventory::Server;
+use projections::model::ComputeCommand;
+use projections::networks::NicRequest;
+use projections::servers::{NewClone, NewServer, ServerChange};
+use projections::tasks::IdleWork;
 
 use super::idle::{command_for, idle_deadline};
 use super::images::find_source;
@@ -369,7 +372,7 @@ async fn change_server(
         });
     }
     if let Some(customer) = form.customer {
-        let handover = projections::decide::CustomerCommand::TakeServer(server);
+        let handover = projections::customers::CustomerCommand::TakeServer(server);
         changes.push(ComputeCommand::Customer {
             name: short_name(&customer),
             command: handover,

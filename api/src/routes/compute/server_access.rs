@@ -8,7 +8,9 @@ use engine_protocol::RepositoryAccess;
 use engine_protocol::session::SessionRequest;
 use log_format::event::{GuestAccess, Privilege, Problem, ProblemCode, RecoveryPoint};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand, RefusalText, Refused, SYSTEM};
+use projections::access::SYSTEM;
+use projections::common::{RefusalText, Refused};
+use projections::model::{CommandBody, ComputeCommand};
 
 use crate::app::{App, wait_for_stop};
 use crate::auth;

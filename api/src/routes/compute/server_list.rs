@@ -9,9 +9,10 @@ use api_types::compute::{
 };
 use api_types::routes::{self, ServerListQuery, UrlQuery};
 use log_format::ids::ServerId;
-use projections::alerts;
-use projections::decide::{Rights, Server};
-use projections::read::{Page, SortOrder};
+use projections::access::Rights;
+use projections::common::Page;
+use projections::inventory::Server;
+use projections::protection::SortOrder;
 use serde::Serialize;
 
 use super::phones::FetchedHealth;
@@ -236,8 +237,8 @@ fn servers_with_alert(
     let now = context.now();
     Ok(context.view(|views| {
         let open = context.past().map_or_else(
-            || alerts::open_alerts(views, &cluster, &[], now),
-            alerts::recorded_alerts,
+            || projections::alerts::open_alerts(views, &cluster, &[], now),
+            projections::alerts::recorded_alerts,
         );
         let visible = open.iter().filter(|alert| {
             alert.kind == kind

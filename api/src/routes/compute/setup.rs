@@ -5,7 +5,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use engine_protocol::{GuestSetup, Password, SipAccount, TELEPHONE_TEMPLATES};
 use log_format::event::{EngineKind, Sealed, Source};
-use projections::decide::{RefusalText, SealedSetup, quoted};
+use projections::common::{RefusalText, quoted};
+use projections::servers::SealedSetup;
 
 use crate::auth;
 use crate::error::{ApiError, Code};

@@ -13,11 +13,10 @@ use api_types::compute::{
 use api_types::routes::{self, JsonBody, PageQuery, RemoveSiteQuery, UrlQuery};
 use http::StatusCode;
 use log_format::event::{Privilege, Problem, Site};
-use projections::decide::{
-    CommandBody, ComputeCommand, NewInvitation, Refused, RemoteCommand, Rights, SiteState,
-    SourceChange, normalise_name,
-};
-use projections::read::ReadModels;
+use projections::access::Rights;
+use projections::common::{Refused, normalise_name};
+use projections::model::{CommandBody, ComputeCommand, ReadModels, RemoteCommand};
+use projections::sites::{NewInvitation, SiteState, SourceChange};
 
 use super::server_access::api_error;
 use super::{

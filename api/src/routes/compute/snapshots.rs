@@ -4,7 +4,7 @@ use api_types::access::Written;
 use api_types::compute::{PostServerRollback, PostServerSnapshot, StartedTask};
 use api_types::routes::{self, JsonBody};
 use http::StatusCode;
-use projections::decide::ComputeCommand;
+use projections::model::ComputeCommand;
 
 use super::find_point_of;
 use crate::error::ApiError;

@@ -9,7 +9,7 @@ use engine_protocol::read_ceph_files;
 use futures_util::future::join_all;
 use log_format::event::{PoolChange, PoolRef, PoolSite, StoreKind};
 use log_format::ids::HostId;
-use projections::decide::ComputeCommand;
+use projections::model::ComputeCommand;
 
 use super::{named_or_local_host, parse_choice};
 use crate::dto::compute::{ComputeView, hosts_for_servers};

@@ -7,7 +7,10 @@ use api_types::compute::{
 use api_types::routes::{self, JsonBody, PageQuery, UrlQuery};
 use log_format::event::{PoolRef, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId};
-use projections::decide::{Compute, ComputeCommand, IdleWork, RefusalText, Refused, Server};
+use projections::common::{RefusalText, Refused};
+use projections::inventory::Server;
+use projections::model::{Compute, ComputeCommand};
+use projections::tasks::IdleWork;
 
 use super::idle::{command_for, idle_deadline};
 use super::{find_host, find_point, find_server, paginate, requested_page};

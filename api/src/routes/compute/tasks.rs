@@ -7,8 +7,10 @@ use api_types::compute::TaskState;
 use api_types::routes::{self, TaskListQuery, UrlQuery};
 use http::StatusCode;
 use log_format::ids::TaskId;
-use projections::decide::{ComputeCommand, Refused, SYSTEM, Task};
-use projections::read::ReadModels;
+use projections::access::SYSTEM;
+use projections::common::Refused;
+use projections::inventory::Task;
+use projections::model::{ComputeCommand, ReadModels};
 
 use super::idle::fetch_health_for_waiting_tasks;
 use super::{fetch_task_progress, find_by_prefix, find_server, paginate};

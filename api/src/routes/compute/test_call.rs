@@ -6,11 +6,10 @@ use api_types::routes::{self, JsonBody};
 use http::StatusCode;
 use log_format::event::{ProblemCode, TestAccount, TestCallOccasion, TestCallSetting};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::RefusalText;
-use projections::decide::{
-    CommandBody, ComputeCommand, RecordedTestCall, Refused, ServerPhase, TestCallCommand,
-    check_test_account, quoted,
-};
+use projections::common::{RefusalText, Refused, quoted};
+use projections::inventory::{RecordedTestCall, ServerPhase};
+use projections::model::{CommandBody, ComputeCommand};
+use projections::servers::{TestCallCommand, check_test_account};
 
 use super::find_server;
 use super::server_access::api_error;

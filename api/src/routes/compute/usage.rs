@@ -9,8 +9,10 @@ use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::ServerUsage;
 use log_format::ids::HostId;
-use projections::decide::{ComputeCommand, Month, quoted};
-use projections::plan::meter::OpenDays;
+use projections::common::quoted;
+use projections::customers::Month;
+use projections::customers::meter::OpenDays;
+use projections::model::ComputeCommand;
 
 use crate::app::App;
 use crate::dto::compute::{ComputeView, with_rows};
@@ -63,7 +65,7 @@ async fn show(mut call: Call, query: UrlQuery<UsageQuery>) -> Result<Reply<Month
     } else {
         BTreeMap::new()
     };
-    let customer = customer.as_deref().map(projections::decide::short_name);
+    let customer = customer.as_deref().map(projections::common::short_name);
     let report = context.view(|views| {
         let book = views.compute.customers().usage();
         let accounts = &views.accounts;
@@ -100,7 +102,7 @@ async fn show(mut call: Call, query: UrlQuery<UsageQuery>) -> Result<Reply<Month
         if let Some(name) = customer.clone().filter(|name| {
             rows.is_empty() && !(accounts.has_customer(name) && rights.has_access_to(name))
         }) {
-            return Err(projections::decide::Refused::NotFound("customer", name).into());
+            return Err(projections::common::Refused::NotFound("customer", name).into());
         }
         let closed = month < book.first_open_month(now);
         let mut hosts = views

@@ -6,8 +6,10 @@ use api_types::protection::{Imported, LeftOutKind};
 use ipnet::IpNet;
 use log_format::event::{AddressList, Text};
 use log_format::time::Timestamp;
-use projections::decide::{MAX_ALLOWED, MAX_DENIED, shortest_prefix_if_too_wide};
-use projections::lists::{self, AddressRange, End, Entry, Found, Wanted};
+use projections::common::shortest_prefix_if_too_wide;
+use projections::lists::formats as lists;
+use projections::lists::formats::{AddressRange, End, Entry, Found, Wanted};
+use projections::protection::{MAX_ALLOWED, MAX_DENIED};
 
 use crate::dto::block::address_text;
 use crate::dto::list_entry::record_left_out_line;

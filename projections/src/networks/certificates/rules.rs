@@ -7,13 +7,12 @@ use log_format::event::{
 use log_format::ids::ServerId;
 
 use super::{Certificate, matches_any_name, name_addition};
-use crate::decide::access::reach::forbid_unless;
-use crate::decide::access::values::check_email;
-use crate::decide::{RefusalText, Refused, SYSTEM, quoted};
+use crate::access::{SYSTEM, forbid_unless};
+use crate::common::url::WebUrl;
+use crate::common::{RefusalText, Refused, check_email, quoted};
 use crate::inventory::{Decided, Server, is_dns_name, lost_event};
 use crate::networks::routing::HOOK_ADVICE;
 use crate::networks::{Networks, Rules};
-use crate::url::WebUrl;
 
 /// The most names of the console, and the most that a customer is given.
 pub(crate) const MAX_NAMES: usize = 200;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use projections::cluster_view::ClusterView;
-use projections::read::Hosting;
-use projections::readiness::{GapKind, Readiness};
+use projections::alerts::Hosting;
+use projections::alerts::readiness_report::{GapKind, Readiness};
+use projections::cluster::cluster_view::ClusterView;
 
 use super::recovery::Prng;
 use super::*;

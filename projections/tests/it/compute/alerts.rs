@@ -9,7 +9,8 @@ mod safety;
 mod servers;
 mod settings;
 
-use projections::alerts::{AlertKind, affected_servers, headline};
+use projections::alerts::{affected_servers, headline};
+use projections::common::AlertKind;
 
 use self::fixture::{Fixture, SET_UP_PATIENCE};
 use super::*;

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use projections::mail_text::{RenderContext, Writer};
-use projections::plan::firewall::desired_plan;
+use projections::alerts::{RenderContext, Writer};
+use projections::protection::firewall::desired_plan;
 
 use super::*;
 use crate::world::{THIS_HOST, attack, auth_failures};

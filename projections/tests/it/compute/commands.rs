@@ -5,9 +5,9 @@
 
 use log_format::codec::{decode_command, encode_command};
 use log_format::event::{MissingOffice, PhonesBack};
-use projections::decide::{
-    CustomerCommand, NetworkOffer, ServiceReport, TestCallCommand, UsageReport,
-};
+use projections::customers::{CustomerCommand, NetworkOffer};
+use projections::inventory::{ServiceReport, UsageReport};
+use projections::servers::TestCallCommand;
 
 use super::*;
 
@@ -812,12 +812,12 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::Replicate(SERVER),
             ComputeCommand::BackUp(SERVER),
             routing::add_public(Some("switch")),
-            ComputeCommand::KeepCalls(projections::decide::RetentionChange {
+            ComputeCommand::KeepCalls(projections::customers::RetentionChange {
                 message_days: Some(3),
                 ..Default::default()
             }),
             ComputeCommand::ReadCalls {
-                systems: vec![projections::decide::RecordedSystem::Server(SERVER)],
+                systems: vec![projections::customers::RecordedSystem::Server(SERVER)],
                 with_messages: true,
             },
             ComputeCommand::MoveToPool {
@@ -883,7 +883,7 @@ fn move_batch() -> ComputeCommand {
 }
 
 fn further_routing_commands() -> [ComputeCommand; 6] {
-    let ports = projections::decide::PortsChange {
+    let ports = projections::networks::PortsChange {
         open: vec![(Protocol::Tcp, PortRange::single(22))],
         from: vec![log_format::event::OpenTo::Phones],
         closes_others: Some(true),

@@ -1,6 +1,6 @@
 //! Schedules, their runs, the recovery points that are kept, and the mails about them.
 
-use projections::mail_text::{RenderContext, Writer};
+use projections::alerts::{RenderContext, Writer};
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! The cluster's defaults, the jobs that follow them, and their routine copies.
 
-use projections::plan::transfers::transfer_request;
+use projections::tasks::plan::transfers::transfer_request;
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Which tunnels are encrypted, and what is refused where a host cannot do that.
 
 use engine_protocol::Encryption;
-use projections::plan::routing::routing;
+use projections::networks::plan::routing::routing;
 
 use super::routing::{add_public, span};
 use super::*;

@@ -57,7 +57,7 @@ fn a_server_of_a_silent_host_fails_over_to_its_newest_point() {
     );
     let (model, views) = crate::world::replay(&cluster.world.log);
     assert_eq!(
-        projections::state_hash(&model, &views),
+        projections::model::state_hash(&model, &views),
         cluster.world.hash()
     );
 }
@@ -424,7 +424,7 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
             .clone();
         cluster.silence_host(ONE);
         cluster.report(THREE, Report::FailOver(server));
-        let ran_alone_report = Report::Fencing(projections::decide::FencingReport::RanAlone {
+        let ran_alone_report = Report::Fencing(projections::inventory::FencingReport::RanAlone {
             server,
             pool,
             holder,

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use FailoverMode::{Automatic, Manual};
 use projections::alerts::{OffNetwork, off_network_cause};
-use projections::plan::lapses::{Lapses, Leader};
-use projections::plan::stalls::{Progress, Stalls};
+use projections::failover::plan::lapses::{Lapses, Leader};
+use projections::failover::plan::stalls::{Progress, Stalls};
 
 use super::*;
 

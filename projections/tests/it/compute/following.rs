@@ -1,7 +1,7 @@
 //! A replication job keeps copying a server that has failed over or moved.
 
 use FailoverMode::Automatic;
-use projections::plan::transfers::transfer_request;
+use projections::tasks::plan::transfers::transfer_request;
 
 use super::*;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use FailoverMode::{Automatic, Manual};
-use projections::plan::lapses::{Lapses, Leader};
+use projections::failover::plan::lapses::{Lapses, Leader};
 
 use super::*;
 

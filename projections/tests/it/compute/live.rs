@@ -1,7 +1,7 @@
 //! Virtual machines from an ISO, and their live moves.
 
 use log_format::event::CpuModel;
-use projections::readiness::GapKind;
+use projections::alerts::readiness_report::GapKind;
 
 use super::*;
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use engine_protocol::EngineRequest;
-use projections::plan::isolation::{ClusterPorts, isolation};
+use projections::servers::plan::isolation::{ClusterPorts, isolation};
 
 use super::*;
 
@@ -373,7 +373,7 @@ fn dropped_packets_are_shown_until_they_are_opened_and_a_range_opens_no_host() {
     cluster.grant(set_reach(&["192.168.1.2:22"]));
     assert_eq!(visible_drops(&cluster), [gateway]);
     let planned =
-        projections::plan::guard::guard(cluster.state(), engine_protocol::Guard::default());
+        projections::networks::plan::guard::guard(cluster.state(), engine_protocol::Guard::default());
     assert_eq!(
         planned.networks[0].reaches,
         ["192.168.1.2:22".parse().unwrap()]

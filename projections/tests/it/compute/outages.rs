@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use log_format::event::OutageCause;
-use projections::decide::{OutageRecord, ServiceReport};
+use projections::inventory::ServiceReport;
+use projections::servers::OutageRecord;
 
 use super::*;
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, HiddenResets};
 use log_format::event::{MissingOffice, PhonesBack};
 use log_format::outcomes::Outcome;
-use projections::alerts::PhoneFacts;
-use projections::decide::Channel;
-use projections::mail_text::{RenderContext, Writer};
-use projections::plan::resets;
+use projections::alerts::{RenderContext, Writer};
+use projections::mail::Channel;
+use projections::servers::PhoneFacts;
+use projections::servers::plan::resets;
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! The rules for a server's inbound ports: how they change, and how copies inherit them.
 
-use projections::plan::manifests::Manifests;
+use projections::servers::plan::manifests::Manifests;
 
 use super::*;
 

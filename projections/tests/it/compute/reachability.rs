@@ -2,8 +2,8 @@
 
 use engine_protocol::EngineRequest;
 use log_format::ids::Level;
-use projections::plan::manifests::Manifests;
-use projections::readiness::GapKind;
+use projections::alerts::readiness_report::GapKind;
+use projections::servers::plan::manifests::Manifests;
 
 use super::routing::{PUBLIC, add_public, forward};
 use super::*;

@@ -1,8 +1,8 @@
 //! The answer to "would we survive?", and the placement that makes it "yes".
 
-use projections::cluster_view::ClusterView;
-use projections::read::Hosting;
-use projections::readiness::{GapKind, HostMemory, MemoryInUse, Readiness};
+use projections::alerts::Hosting;
+use projections::alerts::readiness_report::{GapKind, HostMemory, MemoryInUse, Readiness};
+use projections::cluster::cluster_view::ClusterView;
 
 use super::*;
 

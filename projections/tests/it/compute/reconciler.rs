@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use FailoverMode::{Automatic, Manual};
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant, Running};
-use projections::plan::effects::Effect;
-use projections::plan::leases::HostContext;
-use projections::plan::reconciler::Reconciler;
+use projections::failover::plan::effects::Effect;
+use projections::failover::plan::leases::HostContext;
+use projections::tasks::plan::reconciler::Reconciler;
 
 use super::*;
 

@@ -6,7 +6,8 @@ use std::convert::Infallible;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::seal::Seal;
 use projections::audit::{Entry, Filter, Index, Log, Query, Reader, Record, Span};
-use projections::plan::state::{self, Collector};
+use projections::model::backup as state;
+use projections::model::backup::Collector;
 
 use super::*;
 use crate::world::list;

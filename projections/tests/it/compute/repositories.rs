@@ -2,8 +2,8 @@
 
 use engine_protocol::RepositoryRequest;
 use log_format::ids::ClusterId;
-use projections::plan::manifests::Manifests;
-use projections::plan::remote::{RemoteStep, remote_step};
+use projections::servers::plan::manifests::Manifests;
+use projections::servers::plan::remote::{RemoteStep, remote_step};
 
 use super::*;
 

@@ -3,9 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use engine_protocol::HookResult;
-use projections::plan::routing::claims;
-use projections::plan::run_config::run_config;
-use projections::readiness::GapKind;
+use projections::alerts::readiness_report::GapKind;
+use projections::networks::plan::routing::claims;
+use projections::servers::plan::run_config::run_config;
 
 use super::*;
 

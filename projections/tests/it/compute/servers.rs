@@ -1,7 +1,7 @@
 //! Names, addresses, placement, rights and the licence.
 
 use projections::audit::{Outcome, Record, SettingHistory};
-use projections::license::LicenseFile;
+use projections::cluster::license_file::LicenseFile;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use super::*;

@@ -1,9 +1,9 @@
 //! Servers in a shared pool.
 
 use engine_protocol::{EngineRequest, SharedRequest};
-use projections::cluster_view::ClusterView;
-use projections::read::Hosting;
-use projections::readiness::{GapKind, Readiness};
+use projections::alerts::Hosting;
+use projections::alerts::readiness_report::{GapKind, Readiness};
+use projections::cluster::cluster_view::ClusterView;
 
 use super::*;
 

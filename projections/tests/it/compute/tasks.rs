@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
-use projections::plan::servers::may_start;
+use projections::tasks::plan::servers::may_start;
 
 use super::*;
 
@@ -76,7 +76,7 @@ fn a_late_repeated_or_foreign_report_changes_nothing() {
     );
     let (model, views) = crate::world::replay(&cluster.world.log);
     assert_eq!(
-        projections::state_hash(&model, &views),
+        projections::model::state_hash(&model, &views),
         cluster.world.hash()
     );
 }

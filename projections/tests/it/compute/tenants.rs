@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use engine_protocol::EngineRequest;
-use projections::plan::isolation::{ClusterPorts, isolation};
+use projections::servers::plan::isolation::{ClusterPorts, isolation};
 
 use super::*;
 
@@ -353,10 +353,10 @@ fn a_copy_that_never_ends_delays_no_other_server() {
 #[test]
 fn a_customer_has_a_rate_limit_of_alert_mails() {
     let (mut cluster, _) = with_customer(9);
-    let target = projections::alerts::AlertTarget::server(cluster.server("a"));
+    let target = projections::inventory::AlertTarget::server(cluster.server("a"));
     let alert = |number: usize| {
         let alert = target.alert(
-            projections::alerts::AlertKind::TrunksOff,
+            projections::common::AlertKind::TrunksOff,
             "it fails",
             "mend it",
         );

@@ -1,6 +1,6 @@
 //! Test calls: what an update's call decides, when one is due, and what its account needs.
 
-use projections::decide::TestCallCommand;
+use projections::servers::TestCallCommand;
 
 use super::updates::exited_with;
 use super::*;

@@ -1,8 +1,8 @@
 //! When toll fraud restricts a server, and which requests its engine then gets.
 
-use projections::decide::{HomeSource, TollGap};
-use projections::plan::manifests::Manifests;
-use projections::plan::run_config::run_config;
+use projections::servers::plan::manifests::Manifests;
+use projections::servers::plan::run_config::run_config;
+use projections::servers::{HomeSource, TollGap};
 
 use super::*;
 

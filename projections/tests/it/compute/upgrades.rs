@@ -1,9 +1,9 @@
 //! What the leader does to a cluster of an earlier version, once all hosts have level 18.
 
+use projections::alerts::Hosting;
+use projections::alerts::readiness_report::{GapKind, Readiness, servers_fenced_by_majority};
 use projections::audit::{Filter, Index, Query, WhoKind};
-use projections::cluster_view::ClusterView;
-use projections::read::Hosting;
-use projections::readiness::{GapKind, Readiness, servers_fenced_by_majority};
+use projections::cluster::cluster_view::ClusterView;
 
 use super::*;
 
@@ -163,7 +163,7 @@ fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_cal
         }
     };
     let guard =
-        |cluster: &Cluster| projections::plan::guard::guard(cluster.state(), Default::default());
+        |cluster: &Cluster| projections::networks::plan::guard::guard(cluster.state(), Default::default());
     let mut cluster = cluster_at_level(17);
     cluster.grant(with_nat("used", "10.2.0.0/24"));
     cluster.grant(with_nat("unused", "10.3.0.0/24"));

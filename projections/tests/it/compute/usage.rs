@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine_protocol::Counters;
-use projections::plan::meter::{Clocks, Meter, Reading};
+use projections::customers::meter::{Clocks, Meter, Reading};
 
 use super::*;
 

@@ -4,7 +4,8 @@
 use engine_protocol::{Contents, EpochToken, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, RecoveryPoint};
 use log_format::ids::{Epoch, RecoveryPointId, ServerId};
-use projections::decide::{Compute, Report, Server};
+use projections::inventory::{Report, Server};
+use projections::model::Compute;
 
 use super::store::Volume;
 use super::{Ceph, Engine, EngineDefect, SHARED, SnapshotKey, problem};

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use log_format::event::{AcmeSet, AcmeSettings, Sealed};
 use log_format::ids::SecretId;
-use projections::decide::{CertificateCommand, ComputeCommand};
+use projections::model::ComputeCommand;
+use projections::networks::CertificateCommand;
 
 use super::Check;
 use super::steps::Choice;

@@ -14,14 +14,13 @@ use log_format::ids::{
     CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, ServerId,
 };
 use log_format::time::Timestamp;
-use projections::decide::{
-    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model,
-    Rejection, RemoteReport, Report, Server, decide,
-};
-use projections::plan::lapses::{Lapses, Leader};
-use projections::plan::routing::claims;
-use projections::plan::stalls::{Progress, Stalls};
-use projections::read::ReadModels;
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::common::Rejection;
+use projections::failover::plan::lapses::{Lapses, Leader};
+use projections::failover::plan::stalls::{Progress, Stalls};
+use projections::inventory::{Report, Server};
+use projections::model::{Command, CommandBody, Compute, ComputeCommand, Decision, Model, ReadModels, RemoteReport, decide};
+use projections::networks::plan::routing::claims;
 
 use crate::host::address_of;
 use crate::prng::Prng;
@@ -397,7 +396,7 @@ impl Cluster {
                 self.machine_matches(**host, |machine| machine.power == Power::On)
             });
         let valid_claims = powered_engines.flat_map(|(host, engine)| {
-            claims(self.state_at(*host), *host)
+            claims(self.state_at(*host).networks(), *host)
                 .into_iter()
                 .filter_map(|mut claim| {
                     claim

@@ -1,9 +1,10 @@
 //! Every command about servers, and why the judge never draws some of them. The compiler demands a
 //! row for each new command, and a test demands a step that draws it.
 
-use projections::decide::{
-    BatchCommand, ComputeCommand as Asked, CustomerCommand, RemoteCommand, RoutingCommand,
-};
+use projections::customers::CustomerCommand;
+use projections::model::{ComputeCommand as Asked, RemoteCommand};
+use projections::networks::RoutingCommand;
+use projections::tasks::BatchCommand;
 
 // The values of the table below: `DRAWN`, or the reason why no step draws the command.
 const DRAWN: Option<&str> = None;

@@ -5,7 +5,8 @@ use log_format::event::{
     SnapshotPurpose,
 };
 use log_format::ids::{RecoveryPointId, ServerId};
-use projections::decide::{ComputeCommand, RemoteCommand, SourceChange};
+use projections::model::{ComputeCommand, RemoteCommand};
+use projections::sites::SourceChange;
 
 use super::Exemption;
 use super::cluster::Power;

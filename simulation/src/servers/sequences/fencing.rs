@@ -5,7 +5,9 @@ use std::time::Duration;
 use engine_protocol::fencing::MUTE_AFTER;
 use log_format::event::{BridgeState, NetworkFence};
 use log_format::ids::HostId;
-use projections::decide::{ComputeCommand, Report, RoutingCommand};
+use projections::inventory::Report;
+use projections::model::ComputeCommand;
+use projections::networks::RoutingCommand;
 
 use super::Exemption;
 use super::cluster::Power;

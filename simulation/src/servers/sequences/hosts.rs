@@ -2,7 +2,7 @@
 
 use log_format::event::HostFault;
 use log_format::ids::HostId;
-use projections::decide::{CommandBody, ComputeCommand};
+use projections::model::{CommandBody, ComputeCommand};
 
 use super::cluster::Power;
 use super::link::SITE_HOST;

@@ -6,12 +6,11 @@ use std::time::Duration;
 use engine_protocol::{EpochToken, Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Sealed, StoreKind, Transfer};
 use log_format::ids::{ClusterId, HostId, PairingId, SecretId, ServerId, TaskId};
-use projections::decide::{
-    ComputeCommand, FoundRecoveryPoint, NewInvitation, Pairing, RemoteCommand, RemoteReport,
-    SourceChange,
-};
-use projections::plan::manifests::{Manifests, found_copy};
-use projections::plan::remote::{RemoteStep, remote_step};
+use projections::model::{ComputeCommand, RemoteCommand, RemoteReport};
+use projections::servers::FoundRecoveryPoint;
+use projections::servers::plan::manifests::{Manifests, found_copy};
+use projections::servers::plan::remote::{RemoteStep, remote_step};
+use projections::sites::{NewInvitation, Pairing, SourceChange};
 
 use super::cluster::Power;
 use super::world::{Side, World};

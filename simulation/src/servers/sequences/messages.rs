@@ -8,10 +8,9 @@ use log_format::event::{
     BackupExclusion, Country, HomeCountry, RecoveryPoint, ServerOption, Trunks,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
-use projections::decide::{
-    Compute, ComputeCommand, IncomingServer, NewClone, NewImport, NewRestore, NicRequest,
-    RemoteCommand, RemoteReport, ServerChange, Trusted,
-};
+use projections::model::{Compute, ComputeCommand, RemoteCommand, RemoteReport, Trusted};
+use projections::networks::NicRequest;
+use projections::servers::{IncomingServer, NewClone, NewImport, NewRestore, ServerChange};
 
 use super::link::{SITE, SOURCE};
 use super::world::World;

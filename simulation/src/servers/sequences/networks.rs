@@ -3,7 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use log_format::event::{BridgeState, Forward, PortRange, Protocol, ServerNetwork};
-use projections::decide::{ComputeCommand, NewRouting, PortsChange, Report, RoutingCommand};
+use projections::inventory::Report;
+use projections::model::ComputeCommand;
+use projections::networks::{NewRouting, PortsChange, RoutingCommand};
 
 use super::rules::CLOSABLE_PORTS;
 use super::steps::Choice;

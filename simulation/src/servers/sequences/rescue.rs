@@ -3,7 +3,9 @@
 
 use log_format::event::{RecoveryPoint, SnapshotPurpose};
 use log_format::ids::ServerId;
-use projections::decide::{ComputeCommand, NicRequest, Server};
+use projections::inventory::Server;
+use projections::model::ComputeCommand;
+use projections::networks::NicRequest;
 
 use super::cluster::Power;
 use super::link::{SITE_HOST, SOURCE, counterpart_id};

@@ -6,9 +6,9 @@ use log_format::event::{
     Forward, HostRenumbered, HostRole, PoolChange, PoolRef, PortRange, Protocol,
 };
 use log_format::ids::{HostId, JoinTokenId};
-use projections::decide::{
-    CommandBody, ComputeCommand, CustomerCommand, CustomerStage, RoutingCommand,
-};
+use projections::customers::{CustomerCommand, CustomerStage};
+use projections::model::{CommandBody, ComputeCommand};
+use projections::networks::RoutingCommand;
 
 use super::cluster::Power;
 use super::steps::Choice;

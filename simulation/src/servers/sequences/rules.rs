@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use log_format::event::{AllowedAddress, ComputeEvent, Event, TaskKind, TaskOutcome};
 use log_format::ids::{HostId, ServerId, TaskId};
-use projections::decide::Task;
+use projections::inventory::Task;
 
 use self::forecasts::Forecast;
 pub(super) use self::ports::CLOSABLE_PORTS;

@@ -5,7 +5,10 @@ use std::time::Duration;
 use log_format::event::{
     DefaultsFollowed, Destination, Schedule, Selection, SnapshotPurpose, TaskKind,
 };
-use projections::decide::{ComputeCommand, IdleWork, ServerChange, Task};
+use projections::inventory::Task;
+use projections::model::ComputeCommand;
+use projections::servers::ServerChange;
+use projections::tasks::IdleWork;
 
 use super::Exemption;
 use super::cluster::Power;

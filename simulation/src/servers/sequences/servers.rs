@@ -7,11 +7,13 @@ use log_format::event::{
     Mac, PoolRef, RecoveryPoint, Sealed, ServerOption, SnapshotPurpose, Source, UpdateCommand,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
-use projections::decide::{
-    BatchCommand, ComputeCommand, CustomerCommand, IdleWork, IncomingServer, NewImage, NewServer,
-    NicRequest, SYSTEM, ServerChange,
-};
-use projections::plan::manifests::Manifests;
+use projections::access::SYSTEM;
+use projections::customers::CustomerCommand;
+use projections::model::ComputeCommand;
+use projections::networks::NicRequest;
+use projections::servers::plan::manifests::Manifests;
+use projections::servers::{IncomingServer, NewImage, NewServer, ServerChange};
+use projections::tasks::{BatchCommand, IdleWork};
 
 use super::cluster::Power;
 use super::link::CLUSTER;
@@ -235,7 +237,7 @@ impl World {
         self.archive = Some((
             side,
             Manifests {
-                compute: self.state(side),
+                servers: self.state(side).servers(),
                 cluster: CLUSTER,
             }
             .of_server(&server),

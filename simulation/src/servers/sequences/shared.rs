@@ -1,7 +1,7 @@
 //! The steps that need a shared pool.
 
 use log_format::event::{AlertDismissed, AlertsRaised, HostFault, PoolRef};
-use projections::decide::{CommandBody, ComputeCommand};
+use projections::model::{CommandBody, ComputeCommand};
 
 use super::steps::Choice;
 use super::world::{Side, World};

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use log_format::event::RecoveryPoint;
 use log_format::ids::HostId;
-use projections::decide::Server;
+use projections::inventory::Server;
 
 use super::world::{Side, World};
 use crate::prng::Prng;

@@ -6,7 +6,8 @@ use std::time::Duration;
 use engine_protocol::Manifest;
 use log_format::event::{CustomerCreated, RecoveryPoint};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
-use projections::decide::{CommandBody, Compute, ComputeCommand, Server};
+use projections::inventory::Server;
+use projections::model::{CommandBody, Compute, ComputeCommand};
 
 use super::cluster::{Cluster, Power};
 use super::commands::name_of;

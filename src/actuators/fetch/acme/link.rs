@@ -13,7 +13,7 @@ use hyper::http::response::Parts;
 use hyper::{Method, Request, Response};
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use log_format::time::Timestamp;
-use projections::feeds::provider::retry_after;
+use projections::lists::feeds::provider::retry_after;
 use serde_json::Value;
 use tokio::time::timeout;
 

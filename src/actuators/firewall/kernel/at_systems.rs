@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use log_format::event::PhonesSpared;
 use log_format::time::Timestamp;
-use projections::plan::firewall::{AtSystem, SystemBlocks};
+use projections::protection::firewall::{AtSystem, SystemBlocks};
 
 use super::super::ranges::{Single, number_to_address};
 use super::super::sets::{Family, List, SetId};

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::Country;
-use projections::plan::customers::CustomerRules;
+use projections::protection::customers::plan::CustomerRules;
 
 use super::super::contents::CountryNetworks;
 use super::super::customer_script::{self, CUSTOMERS_CHAIN, Chains, is_of_customers};

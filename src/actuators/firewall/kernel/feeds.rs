@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use projections::feeds::Dropped;
+use projections::lists::feeds::Dropped;
 
 use super::super::contents::Desired;
 use super::super::netlink::Reply;

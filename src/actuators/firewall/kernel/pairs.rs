@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::time::Timestamp;
-use projections::decide::{Closed, Pair};
+use projections::protection::{Closed, Pair};
 
 use super::super::ranges::Single;
 use super::super::sets::{Family, List, SetId};

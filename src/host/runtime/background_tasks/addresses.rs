@@ -9,7 +9,8 @@ use actuators::firewall::{devices, tunnelled_bridges};
 use config::{FurtherAddresses, HostConfig};
 use consensus::rt::transport::is_routable;
 use log_format::event::HostRenumbered;
-use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::model::CommandBody;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

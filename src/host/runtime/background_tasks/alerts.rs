@@ -12,9 +12,9 @@ use api::ports::ClusterView;
 use config::secret_files::SecretFiles;
 use log_format::event::{LEVEL, OLDEST_LEVEL, TOO_OLD};
 use log_format::ids::{HostId, Level};
-use projections::alerts::AlertKind;
-use projections::decide::Times;
-use projections::host_status::Danger;
+use projections::cluster::Times;
+use projections::cluster::host_status::Danger;
+use projections::common::AlertKind;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

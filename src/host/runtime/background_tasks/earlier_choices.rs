@@ -9,7 +9,9 @@ use std::time::Duration;
 use anyhow::Context;
 use log_format::disk::StdDisk;
 use log_format::event::{Feature, Kind};
-use projections::decide::{Caller, Choice, CommandBody, ComputeCommand, HOUSEKEEPING, Report};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::inventory::{Choice, Report};
+use projections::model::{CommandBody, ComputeCommand};
 use tokio::task::spawn_blocking;
 
 use crate::audit::StoredLog;

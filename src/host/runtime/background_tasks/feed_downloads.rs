@@ -18,9 +18,12 @@ use ipnet::IpNet;
 use log_format::event::{FeedEvent, FeedFailed, FeedRefreshed, Text};
 use log_format::ids::{CommandId, Term};
 use log_format::time::Timestamp;
-use projections::decide::{Caller, CommandBody, Feed, HostState};
-use projections::feeds::{Pages, provider};
-use projections::url::redact_url_keys;
+use projections::access::Caller;
+use projections::cluster::HostState;
+use projections::common::url::redact_url_keys;
+use projections::lists::Feed;
+use projections::lists::feeds::{Pages, provider};
+use projections::model::CommandBody;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

@@ -8,7 +8,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use log_format::event::{FileDigest, RuleMode, SharedFile, Text};
-use projections::feeds::{read, union};
+use projections::lists::feeds::{read, union};
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;

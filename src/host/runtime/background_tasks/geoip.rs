@@ -16,8 +16,8 @@ use config::{Config, URL_IS_EMPTY};
 use hyper::StatusCode;
 use log_format::event::SharedFile;
 use log_format::time::Timestamp;
-use projections::decide::Refusal;
-use projections::host_status::GeoStatus;
+use projections::cluster::host_status::GeoStatus;
+use projections::common::Refusal;
 use sensors::{MAX_COUNTRIES_BYTES, Unsuitable};
 
 use crate::runtime::handle::HostHandle;

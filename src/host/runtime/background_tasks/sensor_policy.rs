@@ -110,7 +110,7 @@ impl BackgroundTask for SensorPolicy {
                 now.monotonic.as_secs() / PASSES_INTERVAL.as_secs(),
             );
             if self.passes.1 != passes_key {
-                let rules = projections::plan::customers::rules(
+                let rules = projections::protection::customers::plan::rules(
                     views.owners(),
                     &views.known_sources,
                     now.wall,
@@ -161,9 +161,9 @@ impl BackgroundTask for SensorPolicy {
 }
 
 fn passes_of(
-    rules: Vec<projections::plan::customers::CustomerRules>,
+    rules: Vec<projections::protection::customers::plan::CustomerRules>,
 ) -> sensors::customers::CustomerPasses {
-    let to_pairs = |ranges: Vec<projections::spans::AddressRange>| {
+    let to_pairs = |ranges: Vec<projections::common::spans::AddressRange>| {
         ranges
             .iter()
             .map(|range| (range.first, range.last))

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use log_format::event::{Feature, Notifications, NotificationsSet};
-use projections::decide::{Calendar, Caller, CommandBody, HOUSEKEEPING};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::common::Calendar;
+use projections::model::CommandBody;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

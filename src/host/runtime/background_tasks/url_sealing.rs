@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use api::ports::{RunsOn, Secrets};
 use log_format::event::{Actor, Kind, Text, UrlSealed};
-use projections::decide::{Caller, CommandBody, HOUSEKEEPING, first_unsealed_url};
-use projections::url::shortened;
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::common::url::shortened;
+use projections::model::CommandBody;
+use projections::protection::first_unsealed_url;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use log_format::event::{HostVersionsReported, Text};
-use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::model::CommandBody;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

@@ -14,9 +14,9 @@ use log_format::event::{
     Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step, TestCallOccasion,
 };
 use log_format::ids::ServerId;
-use projections::decide::{Report, Server};
-use projections::plan::actions::{Action, ActionKey, PlannedAction};
-use projections::plan::resets;
+use projections::inventory::{Report, Server};
+use projections::servers::plan::actions::{Action, ActionKey, PlannedAction};
+use projections::servers::plan::resets;
 use tokio::time::sleep;
 
 use super::host::EngineHost;
@@ -451,7 +451,7 @@ async fn hide_resets(
             .unwrap_or_default()
     };
     let request = resets::request_before(
-        &engines.host.views().compute,
+        engines.host.views().compute.servers(),
         planned,
         engine_request,
         ports,

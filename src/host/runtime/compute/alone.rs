@@ -10,7 +10,7 @@ use engine_protocol::{AloneRequest, EngineRequest, EngineResponse, Startable};
 use futures_util::future::join_all;
 use log_format::event::ProblemCode;
 use log_format::ids::ServerId;
-use projections::plan::alone;
+use projections::failover::plan::alone;
 
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -61,7 +61,7 @@ impl AloneTask {
         let compute = &self.engines.host.views().compute;
         compute.inventory().host(local_host)?;
         let is_settled = |startable: &&Startable| {
-            alone::ran_alone_report(compute, local_host, startable).is_none()
+            alone::ran_alone_report(compute.failover(), local_host, startable).is_none()
         };
         let settled = self
             .borrowed
@@ -93,7 +93,7 @@ impl AloneTask {
         let wanted = if is_removed {
             Vec::new()
         } else {
-            alone::startable_servers(compute, local_host)
+            alone::startable_servers(compute.failover(), local_host)
         };
         let last_sent =
             |startable: &Startable| self.sent.as_ref()?.1.get(&startable.epoch_token.server);
@@ -151,7 +151,7 @@ impl AloneTask {
                 let compute = &self.engines.host.views().compute;
                 let local_host = self.engines.local_host_id();
                 Vec::from_iter(self.borrowed.iter().filter_map(|startable| {
-                    alone::ran_alone_report(compute, local_host, startable)
+                    alone::ran_alone_report(compute.failover(), local_host, startable)
                 }))
             };
         join_all(

@@ -9,7 +9,7 @@ use api::ports::RunsOn;
 use engine_protocol::EngineRequest;
 use engines::{Client, since_boot};
 use log_format::event::ProblemCode;
-use projections::decide::Report;
+use projections::inventory::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::{ENGINE_QUERY_TIMEOUT, EngineHost};
@@ -132,7 +132,7 @@ impl BackgroundTask for LeaseTask {
         let local_host = self.0.local_host_id();
         let problem = self.0.reconcile(|reconciler, context, _| {
             let has_servers = context
-                .compute
+                .failover
                 .inventory().servers()
                 .any(|server| server.place.host == local_host);
             if !has_servers {

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use engines::{Interface, Uplink, inspect_bridge};
 use log_format::event::{BridgeState, ServerNetwork};
-use projections::decide::{Compute, Report};
+use projections::inventory::Report;
+use projections::model::Compute;
 
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
@@ -62,7 +63,7 @@ impl EngineHost {
                     || compute.networks().is_cluster_internal(network).is_none()
             });
         }
-        for batch in unreported.chunks(Compute::MAX_BRIDGES_REPORTED) {
+        for batch in unreported.chunks(projections::networks::Networks::MAX_BRIDGES_REPORTED) {
             self.submit_report(Report::Bridges(batch.to_vec())).await?;
         }
         networks_with_uplink

@@ -24,10 +24,14 @@ use log_format::event::{
     Transfer,
 };
 use log_format::ids::{HostId, ServerId, TaskId};
-use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, ProbeVerdict, Rejection, Report};
-use projections::plan::effects::Effect;
-use projections::plan::reconciler::Reconciler;
-use projections::plan::servers;
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::common::Rejection;
+use projections::failover::plan::effects::Effect;
+use projections::inventory::Report;
+use projections::model::{CommandBody, ComputeCommand};
+use projections::networks::ProbeVerdict;
+use projections::tasks::plan::reconciler::Reconciler;
+use projections::tasks::plan::servers;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::{Semaphore, watch};
@@ -287,7 +291,7 @@ impl EngineHost {
     /// The client for the heavy steps of a task.
     pub(super) fn client_with_priority_of(&self, task: TaskId) -> Client {
         self.client
-            .with_priority(servers::priority_of(&self.host.views().compute, task))
+            .with_priority(projections::tasks::plan::transfers::priority_of(&self.host.views().compute, task))
     }
 
     pub(super) async fn send_snapshot(
@@ -359,7 +363,7 @@ impl EngineHost {
                     .report_lost_snapshots(offered.epoch_token.server)
                     .await?;
                 let views = host.views();
-                let expected = servers::expected_transfer(
+                let expected = projections::tasks::plan::transfers::expected_transfer(
                     &views.compute,
                     from,
                     offered.task,
@@ -371,7 +375,7 @@ impl EngineHost {
                     expected_base: offered.expected_base,
                     ..expected
                 });
-                let priority = servers::priority_of(&views.compute, offered.task);
+                let priority = projections::tasks::plan::transfers::priority_of(&views.compute, offered.task);
                 let is_expected =
                     offered.to_host == host.identity.host && expected == Some(offered);
                 let refused = || {

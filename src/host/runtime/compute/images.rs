@@ -7,7 +7,8 @@ use engine_protocol::Progress;
 use engine_protocol::session::{Frame, SessionRequest};
 use log_format::event::{PoolRef, Problem, ProblemCode};
 use log_format::ids::ImageId;
-use projections::decide::{AddedImage, HostState};
+use projections::cluster::HostState;
+use projections::inventory::AddedImage;
 use tokio::time::timeout;
 
 use super::host::EngineHost;

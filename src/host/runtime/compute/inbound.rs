@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use engine_protocol::{Inbound, Reach};
 use log_format::time::Timestamp;
-use projections::plan::inbound::{SeenPhones, inbound};
+use projections::protection::inbound::{SeenPhones, inbound};
 
 use super::host::EngineHost;
 

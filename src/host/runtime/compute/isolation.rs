@@ -12,9 +12,11 @@ use consensus::rt::transport::is_routable;
 use engine_protocol::{EngineRequest, EngineResponse, FilterReport, Guard, Isolation};
 use log_format::event::{Filtered, PacketsFiltered, PublicAddressesFound};
 use log_format::ids::ServerId;
-use projections::decide::{Compute, HostState, Report};
-use projections::plan::guard::guard;
-use projections::plan::isolation::{ClusterPorts, isolation};
+use projections::cluster::HostState;
+use projections::inventory::Report;
+use projections::model::Compute;
+use projections::networks::plan::guard::guard;
+use projections::servers::plan::isolation::{ClusterPorts, isolation};
 
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -183,7 +185,7 @@ impl IsolationTask {
             sip_ports: views.settings.current().sip_ports.clone(),
             ..Guard::default()
         };
-        guard(&views.compute, base_guard)
+        guard(views.compute.networks(), base_guard)
     }
 
     /// Logs a warning for packets dropped from other hosts' servers. Only a server's own host
@@ -233,7 +235,7 @@ impl IsolationTask {
                 .collect(),
             console_ports: [console_port].into(),
         };
-        let mut wanted = isolation(&host.views().compute, host.identity.host, cluster);
+        let mut wanted = isolation(host.views().compute.servers(), host.identity.host, cluster);
         wanted.inbound = self.engines.admitted_inbound(&wanted.servers);
         wanted
     }
@@ -261,7 +263,7 @@ impl IsolationTask {
         local_servers
             .map(|server| (server.id, packets_of(server.id)))
             .filter(|(server, packets)| compute.networks().is_filter_report_unrecorded(*server, packets, now))
-            .take(Compute::MAX_FILTER_REPORTS)
+            .take(projections::networks::Networks::MAX_FILTER_REPORTS)
             .collect()
     }
 }

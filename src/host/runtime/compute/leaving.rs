@@ -5,7 +5,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::LeaseAbsence;
 use node::HostOverview;
-use projections::decide::Report;
+use projections::inventory::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
@@ -30,22 +30,22 @@ impl EngineHost {
     pub(crate) async fn prepare_for_stop(&self) {
         let has_leased_servers = self.reconcile(|reconciler, context, _| {
             reconciler.stop();
-            let is_known = context.compute.inventory().host(self.local_host_id()).is_some();
+            let is_known = context.failover.inventory().host(self.local_host_id()).is_some();
             is_known
                 && context
-                    .compute
+                    .failover
                     .inventory().servers()
-                    .any(|server| context.compute.failover().is_leased(server))
+                    .any(|server| context.failover.is_leased(server))
         });
         if !has_leased_servers {
             return;
         }
         let has_leases = self.reconcile(|_, context, _| {
             let mut local_servers = context
-                .compute
+                .failover
                 .inventory().servers()
                 .filter(|server| server.place.host == self.local_host_id());
-            local_servers.any(|server| server.is_on && context.compute.failover().is_leased(server))
+            local_servers.any(|server| server.is_on && context.failover.is_leased(server))
         });
         let is_answering =
             timeout(ENGINE_TIMEOUT, self.await_engine_service(has_leases)).await == Ok(true);

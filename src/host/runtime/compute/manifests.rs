@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::{ArchiveRequest, EngineRequest, Manifest};
 use log_format::ids::{Epoch, RecoveryPointId, ServerId};
-use projections::plan::manifests::Manifests;
+use projections::servers::plan::manifests::Manifests;
 
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -59,7 +59,7 @@ impl ManifestTask {
             !self.written.points.contains(&key) & wanted.points.insert(key)
         };
         for point in manifests
-            .compute
+            .servers
             .copies().points_in_pools()
             .filter(|point| point.place.host == host)
         {

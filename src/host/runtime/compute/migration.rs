@@ -12,7 +12,7 @@ use engine_protocol::{
 };
 use log_format::event::{Problem, ProblemCode, Step};
 use log_format::ids::HostId;
-use projections::plan::actions::LiveMove;
+use projections::servers::plan::actions::LiveMove;
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::time::timeout;
 

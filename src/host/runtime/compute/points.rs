@@ -8,7 +8,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{RecoveryPointId, ServerId};
-use projections::decide::Report;
+use projections::inventory::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;

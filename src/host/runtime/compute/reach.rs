@@ -12,7 +12,7 @@ use engine_protocol::{EngineRequest, EngineResponse, HealthCheckResult, HealthPr
 use log_format::event::{Output, Problem, ProblemCode, Step};
 use log_format::ids::{ServerId, TaskId};
 use log_format::time::Timestamp;
-use projections::plan::checks::{gateway_probe, health_probe_of};
+use projections::servers::plan::checks::{gateway_probe, health_probe_of};
 use tokio::time::sleep;
 
 use self::arrival::{Arrival, Reach};
@@ -56,8 +56,8 @@ impl EngineHost {
                 .addresses()
                 .map(|address| address.address)
                 .collect(),
-            check: health_probe_of(compute, server, compute.inventory().required_check(server)?)?,
-            gateway: gateway_probe(compute, server),
+            check: health_probe_of(compute.servers(), server, compute.inventory().required_check(server)?)?,
+            gateway: gateway_probe(compute.servers(), server),
             is_live: task.is_live(),
             arrival: Arrival::new(answered_unknown_sources, limit, is_moved_by_hook),
         })

@@ -7,11 +7,11 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, Output, PoolRef, Problem, ProblemCode, Rate, Sealed};
 use log_format::ids::{ClusterId, HostId, PairingId, TaskId};
-use projections::decide::{
-    Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Pairing, RemoteReport,
-};
-use projections::plan::manifests::Manifests;
-use projections::plan::remote::{RemoteStep, remote_step};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::model::{CommandBody, ComputeCommand, RemoteReport};
+use projections::servers::plan::manifests::Manifests;
+use projections::servers::plan::remote::{RemoteStep, remote_step};
+use projections::sites::Pairing;
 
 use super::host::EngineHost;
 use super::sites::wire::SiteRequest;

@@ -11,8 +11,9 @@ use engine_protocol::{
 };
 use log_format::event::{Output, Problem, ProblemCode, RepositoryExamined};
 use log_format::ids::TaskId;
-use projections::decide::{FoundRecoveryPoint, RemoteReport};
-use projections::plan::manifests::{Manifests, found_copy};
+use projections::model::RemoteReport;
+use projections::servers::FoundRecoveryPoint;
+use projections::servers::plan::manifests::{Manifests, found_copy};
 use tokio::time::timeout;
 
 use super::host::EngineHost;
@@ -184,8 +185,9 @@ impl EngineHost {
             in_repository.map(|point| point.id).collect()
         };
         let found = {
+let views = self.host.views();
             let manifests = Manifests {
-                compute: &self.host.views().compute,
+                servers: views.compute.servers(),
                 cluster: self.host.identity.cluster,
             };
             let to_found_point = |backup: &StoredBackup| {

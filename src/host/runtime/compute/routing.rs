@@ -7,9 +7,9 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse, Routing};
 use log_format::event::HostFault;
 use log_format::ids::HostId;
-use projections::decide::Compute;
-use projections::plan::routing::{routing, unrecorded_reports};
-use projections::read::Hosting;
+use projections::alerts::Hosting;
+use projections::model::Compute;
+use projections::networks::plan::routing::{routing, unrecorded_reports};
 
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -94,7 +94,7 @@ impl RoutingTask {
             .chain(local_peer)
             .collect();
         let wanted = routing(
-            &views.compute,
+            views.compute.networks(),
             local_host,
             Hosting::new(&views, now.wall).host_name(local_host),
             peers,
@@ -116,7 +116,7 @@ impl RoutingTask {
         let reports = {
             let compute = &host.views().compute;
             state.silent = self.persistently_silent(compute, &state.silent, now);
-            unrecorded_reports(compute, host.identity.host, state)
+            unrecorded_reports(compute.networks(), host.identity.host, state)
         };
         for report in reports {
             self.engines.submit_report(report).await?;

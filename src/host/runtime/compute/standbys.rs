@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine_protocol::{AloneRequest, EngineRequest, EngineResponse};
 use futures_util::future::join_all;
 use log_format::ids::{HostId, ServerId};
-use projections::plan::leases::Promised;
+use projections::failover::plan::leases::Promised;
 use tokio::time::timeout;
 
 use super::host::EngineHost;

@@ -9,8 +9,8 @@ use engine_protocol::session::{Frame, MAX_BODY, SessionRequest};
 use log_format::disk::StdDisk;
 use log_format::event::{Problem, ProblemCode};
 use log_format::time::Timestamp;
-use projections::decide::RemoteReport;
-use projections::plan::state::Collector;
+use projections::model::RemoteReport;
+use projections::model::backup::Collector;
 use tokio::time::timeout;
 
 use super::host::EngineHost;
@@ -69,7 +69,7 @@ impl StateBackupTask {
             let other_keys =
                 repositories.chain(views.compute.networks().acme().map(|account| account.key.key));
             let url_keys =
-                projections::decide::keys_of_urls(views.settings.current(), &views.feeds);
+                projections::protection::keys_of_urls(views.settings.current(), &views.feeds);
             &(&views.accounts.secret_keys() | &views.mail.secret_keys())
                 | &other_keys.chain(url_keys).collect()
         };

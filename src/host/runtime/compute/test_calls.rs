@@ -11,8 +11,9 @@ use engine_protocol::{
 use futures_util::future::join_all;
 use log_format::event::{Problem, ProblemCode, TestCall, TestCallOccasion, TestCallSetting};
 use log_format::ids::{ServerId, TaskId};
-use projections::decide::{Report, TEST_CALL_RETRY, Task, no_test_account_text};
-use projections::plan::checks::nic_of;
+use projections::inventory::{Report, Task};
+use projections::servers::plan::checks::nic_of;
+use projections::servers::{TEST_CALL_RETRY, no_test_account_text};
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
@@ -42,7 +43,7 @@ impl EngineHost {
                 .inventory().server(id)
                 .filter(|server| server.place.host == self.local_host_id());
             server
-                .and_then(|server| Some((server.profile.name.clone(), nic_of(compute, server)?)))
+                .and_then(|server| Some((server.profile.name.clone(), nic_of(compute.servers(), server)?)))
                 .ok_or_else(|| {
                     Problem::new(
                         ProblemCode::Invalid,

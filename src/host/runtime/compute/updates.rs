@@ -15,7 +15,7 @@ use log_format::event::{
 };
 use log_format::ids::{ServerId, TaskId};
 use log_format::time::Timestamp;
-use projections::plan::checks::health_probe_of;
+use projections::servers::plan::checks::health_probe_of;
 use sensors::service::Summary;
 use tokio::time::{sleep, timeout};
 
@@ -87,7 +87,7 @@ impl EngineHost {
                     .collect(),
                 probe: compute
                     .inventory().required_check(server)
-                    .and_then(|check| health_probe_of(compute, server, check)),
+                    .and_then(|check| health_probe_of(compute.servers(), server, check)),
                 boot_limit: server.boot_limit(),
                 command: compute.tasks().update_command_of(task)?.clone(),
                 run: task.command_run().cloned(),

@@ -10,8 +10,8 @@ use engines::since_boot;
 use futures_util::future::join_all;
 use log_format::event::ProblemCode;
 use log_format::ids::HostId;
-use projections::decide::{FencingReport, Report};
-use projections::plan::watch::{SUSPECT_AFTER, Watch};
+use projections::failover::plan::watch::{SUSPECT_AFTER, Watch};
+use projections::inventory::{FencingReport, Report};
 use tokio::time::timeout;
 
 use super::host::EngineHost;
@@ -82,7 +82,7 @@ impl WatchTask {
         let is_due = is_busy || *sent_at + QUIET_INTERVAL <= now;
         let inputs = (compute.inventory().revision(), unheard);
         (is_due || inputs != self.last_inputs).then_some(())?;
-        let orders = self.watch.orders(compute, &inputs.1, now);
+        let orders = self.watch.orders(compute.failover(), &inputs.1, now);
         self.last_inputs = inputs;
         let is_needed = !orders.networks.is_empty() || !last_orders.networks.is_empty();
         (is_needed && (is_due || orders != *last_orders)).then_some(orders)
@@ -109,7 +109,7 @@ impl WatchTask {
             let compute = &self.engines.host.views().compute;
             let no_findings = Default::default();
             self.watch.reports(
-                compute,
+                compute.failover(),
                 &orders,
                 findings.as_ref().unwrap_or(&no_findings),
                 since_boot(),

@@ -8,8 +8,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use actuators::firewall::Change;
 use log_format::event::PhonesSpared;
 use log_format::time::Timestamp;
-use projections::decide::MAX_SPARED;
-use projections::plan::firewall::{AtSystem, Sparing, SystemBlocks};
+use projections::protection::MAX_SPARED;
+use projections::protection::firewall::{AtSystem, Sparing, SystemBlocks};
 
 use super::provisional::{KERNEL_TIMEOUT, LONGEST_VERDICT};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use actuators::firewall::{Change, Desired};
 use ipnet::IpNet;
 use log_format::time::Timestamp;
-use projections::plan::firewall::AtSystem;
+use projections::protection::firewall::AtSystem;
 use sensors::{BlockChange, Reach};
 
 /// How long the sensors check a block that never expires in the kernel. Each convergence (a full

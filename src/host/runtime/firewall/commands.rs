@@ -10,9 +10,9 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::ids::LogIndex;
 use node::wire::Warning;
-use projections::decide::Pair;
-use projections::feeds::Dropped;
-use projections::plan::firewall::{AtSystem, FirewallChange, FirewallPlan, Sparing};
+use projections::lists::feeds::Dropped;
+use projections::protection::Pair;
+use projections::protection::firewall::{AtSystem, FirewallChange, FirewallPlan, Sparing};
 use sensors::Networks;
 
 /// The capacity of the queue. When it is full, single blocks are dropped, and the thread asks for

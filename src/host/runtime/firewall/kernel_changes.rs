@@ -7,7 +7,7 @@ use actuators::firewall::{Change, RateLimited, Refused, Traffic};
 use ipnet::IpNet;
 use log_format::event::{BlockScope, EnforcementMode, PortRange};
 use log_format::time::Timestamp;
-use projections::plan::firewall::{AddressPlan, FirewallChange, KernelSettings, Membership};
+use projections::protection::firewall::{AddressPlan, FirewallChange, KernelSettings, Membership};
 
 /// The ports that phones need besides SIP: DNS, TFTP and HTTP. A block at a single telephone system
 /// leaves them open.

@@ -7,7 +7,7 @@ use config::{Config, FirewallConfig, SensorConfig};
 /// with the first plan.
 pub fn layout(config: &FirewallConfig) -> Result<Layout, LayoutError> {
     let devices: Vec<&str> = config.devices.iter().map(String::as_str).collect();
-    let ports = projections::decide::Settings::default().sip_ports;
+    let ports = projections::cluster::Settings::default().sip_ports;
     let layout = Layout::try_new(&devices, TableName::try_new(&config.table)?, &ports)?;
     Ok(layout.with_fast_path(config.fast_path))
 }

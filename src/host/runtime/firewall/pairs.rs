@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use actuators::firewall::Change;
 use log_format::time::Timestamp;
-use projections::decide::Pair;
-use projections::plan::firewall::MAX_PAIRS;
+use projections::protection::Pair;
+use projections::protection::firewall::MAX_PAIRS;
 
 use super::provisional::{KERNEL_TIMEOUT, LONGEST_VERDICT};
 
@@ -94,7 +94,7 @@ impl PairBlocks {
 
 #[cfg(test)]
 mod tests {
-    use projections::decide::Closed;
+    use projections::protection::Closed;
 
     use super::*;
 

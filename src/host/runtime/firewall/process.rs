@@ -18,7 +18,7 @@ use actuators::system;
 use actuators::xdp::FastPathState;
 use anyhow::{Context, anyhow, ensure};
 use log_format::time::Timestamp;
-use projections::feeds::Dropped;
+use projections::lists::feeds::Dropped;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

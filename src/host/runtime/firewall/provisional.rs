@@ -12,7 +12,7 @@ use actuators::firewall::{Change, Desired, PROVISIONAL_SIZE};
 use log_format::event::Sanction;
 use log_format::time::Timestamp;
 use node::wire::Warning;
-use projections::plan::firewall::{AddressPlan, FirewallPlan};
+use projections::protection::firewall::{AddressPlan, FirewallPlan};
 
 /// How long the kernel keeps a provisional block that is not renewed. With a quorum the log decides
 /// long before.

@@ -8,9 +8,9 @@ use actuators::firewall::Enforcement;
 use log_format::event::{Actor, EnforcementMode, Text};
 use log_format::ids::{HostId, LogIndex};
 use node::panic_open::Switch;
-use projections::decide::Exclusion;
-use projections::host_status::FirewallMode;
-use projections::plan::firewall::KernelSettings;
+use projections::cluster::Exclusion;
+use projections::cluster::host_status::FirewallMode;
+use projections::protection::firewall::KernelSettings;
 
 /// What the firewall reports about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

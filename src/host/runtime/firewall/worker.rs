@@ -16,9 +16,9 @@ use log_format::event::{EnforcementMode, PortRange};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use node::Input;
-use projections::feeds::Dropped;
-use projections::host_status::FirewallMode;
-use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan};
+use projections::cluster::host_status::FirewallMode;
+use projections::lists::feeds::Dropped;
+use projections::protection::firewall::{AddressPlan, FirewallChange, FirewallPlan};
 use sensors::{BlockChange, Networks};
 
 use super::at_systems::BlocksAtSystems;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use api::ports::RunsOn;
 use log_format::event::{AlertsEnded, AlertsRaised};
-use projections::alerts::{
-    AlertChanges, Tracker, count_fitting_in_event, is_orphan, shared_findings,
-};
-use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::alerts::{AlertChanges, Tracker, is_orphan, shared_findings};
+use projections::common::count_fitting_in_event;
+use projections::model::CommandBody;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

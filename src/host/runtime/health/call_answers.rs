@@ -5,7 +5,7 @@ use api::ports::{CallAnswer, CallQuery, CallQuestion};
 use api_types::compute::{CallFilter, CallGap, CallGapCode};
 use calls::Search;
 use log_format::time::Timestamp;
-use projections::decide::RecordedSystem;
+use projections::customers::RecordedSystem;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::sensing::calls::RecordingSettings;

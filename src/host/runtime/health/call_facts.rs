@@ -3,8 +3,9 @@
 use api_types::compute::{PeerSide, QualitySeries, RecentCalls, Service};
 use calls::Streak;
 use log_format::outcomes::{AudioOutcomes, Outcome};
-use projections::alerts::{AlertKind, AlertTarget};
-use projections::decide::RecordedSystem;
+use projections::common::AlertKind;
+use projections::customers::RecordedSystem;
+use projections::inventory::AlertTarget;
 
 use super::phones::Blocks;
 use crate::runtime::sensing::calls::{CallRecords, RecordingSettings};

@@ -14,8 +14,8 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use engines::Client;
 use log_format::event::CallRetention;
 use log_format::ids::ServerId;
-use projections::decide::RecordedSystem;
-use projections::read::ReadModels;
+use projections::customers::RecordedSystem;
+use projections::model::ReadModels;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use api::ports::Engines;
 use log_format::ids::HostId;
-use projections::decide::{Compute, ServerPhase};
+use projections::inventory::ServerPhase;
+use projections::model::Compute;
 
 use super::reports::HealthReports;
 use crate::runtime::locks::lock;

@@ -23,16 +23,14 @@ use log_format::event::{
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use node::Now;
-use projections::alerts::{
-    AlertKind, AlertTarget, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker,
-    own_findings,
-};
-use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, Server,
-    ServerPhase, ServiceReport,
-};
-use projections::plan::checks::health_probe_of;
-use projections::read::{Hosting, ReadModels};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::alerts::{Hosting, OwnFacts, ServerFacts, SystemFacts, Tracker, own_findings};
+use projections::common::AlertKind;
+use projections::customers::RecordedSystem;
+use projections::inventory::{AlertTarget, Findings, Report, Server, ServerPhase, ServiceReport};
+use projections::model::{CommandBody, Compute, ComputeCommand, ReadModels};
+use projections::servers::PhoneFacts;
+use projections::servers::plan::checks::health_probe_of;
 use sensors::service::{Arrival, Summary};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -844,7 +842,7 @@ fn health_check(
 ) -> Option<HealthCheck> {
     Some(HealthCheck {
         server: server.id,
-        probe: health_probe_of(&blocks.views.compute, server, check)?,
+        probe: health_probe_of(blocks.views.compute.servers(), server, check)?,
     })
 }
 

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use log_format::ids::HostId;
 use plumbing::proc::{self, Mount};
-use projections::decide::{Compute, Report};
+use projections::inventory::Report;
+use projections::model::Compute;
 
 /// The file systems whose data is on another machine.
 const REMOTE_FILE_SYSTEMS: [&str; 15] = [

@@ -12,10 +12,14 @@ use api_types::compute::{
 use ipnet::IpNet;
 use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
-use projections::alerts::{AlertKind, AlertTarget, PhoneFacts, is_fraud_source};
-use projections::decide::{RecordedSystem, SYSTEM, Server};
-use projections::read::{CustomerView, LocalFacts, ReadModels};
-use projections::times::DAY;
+use projections::access::SYSTEM;
+use projections::common::AlertKind;
+use projections::common::times::DAY;
+use projections::customers::RecordedSystem;
+use projections::inventory::{AlertTarget, Server};
+use projections::model::ReadModels;
+use projections::protection::{CustomerView, LocalFacts, is_fraud_source};
+use projections::servers::PhoneFacts;
 use sensors::service::{Summary, TrunkState};
 
 use crate::runtime::handle::HostHandle;
@@ -59,7 +63,7 @@ impl<'a> Blocks<'a> {
             country: self.geo.country_of(address),
             is_known_source: state
                 .registered
-                .has(projections::canonical(address), self.now),
+                .has(projections::common::canonical(address), self.now),
             opened: self.host.active_panic_open(),
             ..api::ports::local_facts(self.views, self.host.identity.host, &matching_feeds)
         };

@@ -13,10 +13,13 @@ use log_format::event::{RuleMode, SubjectKind};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use node::{Input, Observation};
-use projections::alerts::{AlertKind, AlertTarget};
-use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, TollGap};
-use projections::plan::run_config::run_config;
-use projections::read::ReadModels;
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::common::AlertKind;
+use projections::customers::RecordedSystem;
+use projections::inventory::{AlertTarget, Report};
+use projections::model::{CommandBody, ComputeCommand, ReadModels};
+use projections::servers::TollGap;
+use projections::servers::plan::run_config::run_config;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -169,7 +172,7 @@ impl TollWork {
                 return false;
             };
             if request.is_none() && *orders != TollOrders::default() {
-                let definition = run_config(&views.compute, &server.profile, &server.place.pool);
+                let definition = run_config(views.compute.servers(), &server.profile, &server.place.pool);
                 let engine_request =
                     EngineRequest::TollFraud(*id, definition, Box::new(std::mem::take(orders)));
                 *request = Some(tokio::spawn(send_request(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::OutageCause;
 use log_format::time::Timestamp;
-use projections::decide::ServiceReport;
+use projections::inventory::ServiceReport;
 
 /// The shortest time off the network that counts as an outage. A shorter one is a change of
 /// addresses or routes.

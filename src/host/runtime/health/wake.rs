@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use engine_protocol::{DeadConnection, EngineRequest};
 use engines::Client;
-use projections::decide::{Compute, Server};
-use projections::plan::resets;
-use projections::plan::run_config::run_config;
+use projections::inventory::Server;
+use projections::model::Compute;
+use projections::servers::plan::resets;
+use projections::servers::plan::run_config::run_config;
 use sensors::service::Connection;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -62,11 +63,11 @@ impl Waking {
         let wake = |batch: &[Connection]| {
             EngineRequest::Wake(
                 server.id,
-                run_config(compute, &server.profile, &server.place.pool),
+                run_config(compute.servers(), &server.profile, &server.place.pool),
                 batch.iter().map(ack).collect(),
             )
         };
-        let was_hidden = resets::hides_boot(compute, server, !dead_connections.is_empty());
+        let was_hidden = resets::hides_boot(compute.servers(), server, !dead_connections.is_empty());
         let unhide_request =
             (self.rounds == 0 && was_hidden).then(|| resets::request_after_answer(server));
         unhide_request

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use projections::decide::Channel;
+use projections::mail::Channel;
 
 use super::notifier::Notifier;
 use super::outbox_worker::OutboxWorker;

@@ -9,8 +9,9 @@ use api::ports::{ClusterView, HostView};
 use futures_util::future::join;
 use log_format::event::{HostRole, OLDEST_LEVEL};
 use projections::alerts::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
-use projections::decide::{Channel, HostState};
-use projections::read::ReadModels;
+use projections::cluster::HostState;
+use projections::mail::Channel;
+use projections::model::ReadModels;
 use tokio::task::spawn_blocking;
 
 use super::notifier::Notifier;

@@ -16,11 +16,11 @@ use log_format::envelope::Envelope;
 use log_format::event::{Alert, Event, MailEvent, MailServer, Sealed, Topic};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::alerts::DirectMessage;
-use projections::decide::{Calendar, Day, Message};
-use projections::host_status::FirewallMode;
-use projections::mail_text::{DayOfAttacks, RenderContext, RenderedMail, Writer};
-use projections::url::redact_url_keys;
+use projections::alerts::{DayOfAttacks, DirectMessage, RenderContext, RenderedMail, Writer};
+use projections::cluster::host_status::FirewallMode;
+use projections::common::url::redact_url_keys;
+use projections::common::{Calendar, Day};
+use projections::mail::Message;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
@@ -385,7 +385,7 @@ impl Notifier {
             };
             let calendar = Calendar::of(&host.views().mail.notifications);
             let log = host.views().attacks.clone();
-            let mut filter = projections::read::AttackFilter::default();
+            let mut filter = projections::protection::AttackFilter::default();
             if let Topic::CustomerSummary { customer, .. } = &topic {
                 filter =
                     filter.on_systems(host.views().owners().systems(|owner| owner == customer));

@@ -10,7 +10,10 @@ use log_format::event::{
     MessageSent, MessagesQueued, Text, Topic,
 };
 use log_format::ids::HostId;
-use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState, Message};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::cluster::HostState;
+use projections::mail::{Channel, Message};
+use projections::model::CommandBody;
 
 use super::notifier::Notifier;
 use crate::runtime::runner::{BackgroundTaskOutcome, Next};

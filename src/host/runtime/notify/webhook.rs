@@ -10,8 +10,8 @@ use hyper::body::Bytes;
 use hyper::{Request, StatusCode};
 use log_format::event::WebhookForm;
 use log_format::time::Timestamp;
-use projections::decide::ATTEMPTS_IN_ORDER;
-use projections::feeds::provider;
+use projections::lists::feeds::provider;
+use projections::mail::ATTEMPTS_IN_ORDER;
 use ring::hmac;
 use serde_json::json;
 

@@ -14,7 +14,8 @@ use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::wal::LogEntry;
 use node::seal::fetch;
-use projections::decide::{Caller, Rejection};
+use projections::access::Caller;
+use projections::common::Rejection;
 use tokio::runtime::Handle;
 
 use super::enrolment::EnrolmentService;

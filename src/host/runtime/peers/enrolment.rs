@@ -21,8 +21,9 @@ use log_format::ids::{CommandId, HostId, JoinTokenId};
 use log_format::wal::ConfState;
 use node::Trust;
 use node::wire::{JoinAnswer, JoinDetails};
-use projections::decide::{Caller, CommandBody, HostState, MAX_ADDRESSES_OF_HOST};
-use projections::read::HostRow;
+use projections::access::Caller;
+use projections::cluster::{HostRow, HostState, MAX_ADDRESSES_OF_HOST};
+use projections::model::CommandBody;
 use sha2::{Digest, Sha256};
 
 use super::authority::{self, KeyFile};

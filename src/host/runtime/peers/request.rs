@@ -11,7 +11,7 @@ use consensus::rt::bulk::BulkClient;
 use log_format::event::FileDigest;
 use log_format::ids::{HostId, SecretId, ServerId};
 use node::wire::{self, TestRequest, WireError};
-use projections::decide::Caller;
+use projections::access::Caller;
 use serde::{Deserialize, Serialize};
 
 use crate::runtime::health::handover::FilesRequest;

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use config::provision::{self, Authority, Subject};
 use consensus::rt::join::{Answer, Certified, JoinHandler, JoinRequest};
 use log_format::ids::HostId;
-use projections::decide::HostState;
+use projections::cluster::HostState;
 
 use super::authority::{self, KeyFile};
 use super::enrolment::EnrolmentService;

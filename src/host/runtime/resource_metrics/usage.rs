@@ -16,11 +16,11 @@ use futures_util::future::join_all;
 use log_format::event::{HostRole, SnapshotPurpose, Subject};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
-use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, ServerPhase,
-    UsageReport,
-};
-use projections::plan::meter::{Clocks, Meter, OpenDays, READ_EVERY, Reading};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::cluster::HostState;
+use projections::customers::meter::{Clocks, Meter, OpenDays, READ_EVERY, Reading};
+use projections::inventory::{Report, ServerPhase, UsageReport};
+use projections::model::{CommandBody, Compute, ComputeCommand};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use log_format::ids::SecretId;
-use projections::decide::keys_of_urls;
+use projections::protection::keys_of_urls;
 
 use super::store::{KeyStore, Stage};
 use super::vault::Vault;

@@ -15,7 +15,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use log_format::event::{HostRole, Sealed, Text, UrlSealed};
 use log_format::ids::{HostId, SecretId};
-use projections::decide::HostState;
+use projections::cluster::HostState;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 
 use log_format::event::TestOutcome;
 use node::wire::SystemAnswer;
-use projections::host_status::TestedSystem;
+use projections::cluster::host_status::TestedSystem;
 
 /// The input and output of a test.
 pub(super) trait TestActions {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use actuators::firewall::tunnelled_bridges;
 use log_format::ids::HostId;
-use projections::decide::Compute;
+use projections::model::Compute;
 
 use super::sensor::SensorState;
 use crate::runtime::handle::HostHandle;

@@ -17,8 +17,9 @@ use calls::{
 use engine_protocol::audio::ServerAudio;
 use log_format::event::CallRetention;
 use log_format::time::Timestamp;
-use projections::decide::{RecordedSystem, SYSTEM};
-use projections::read::ReadModels;
+use projections::access::SYSTEM;
+use projections::customers::RecordedSystem;
+use projections::model::ReadModels;
 use sensors::signalling::{Signal, Signals};
 
 use crate::runtime::locks::lock;

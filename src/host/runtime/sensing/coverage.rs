@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use log_format::event::PortRange;
 use log_format::time::Timestamp;
-use projections::host_status::ReportsStatus;
+use projections::cluster::host_status::ReportsStatus;
 use sensors::{BlockChange, Coverage, Policy};
 
 /// Maximum number of hints held. A new one replaces the oldest.

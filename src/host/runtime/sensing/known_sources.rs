@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use log_format::event::KnownSource;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::decide::KnownSources;
+use projections::protection::KnownSources;
 use sensors::Engine;
 use sensors::service::{Activity, Registered, Tracker};
 use serde::{Deserialize, Serialize};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 use node::Now;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::recent_registrations::RecentRegistrations;

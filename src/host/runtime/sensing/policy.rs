@@ -8,7 +8,10 @@ use ipnet::IpNet;
 use log_format::event::{
     AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, ServerOption, Text,
 };
-use projections::decide::{Compute, Preset, SYSTEM, Server, Settings};
+use projections::access::SYSTEM;
+use projections::cluster::{Preset, Settings};
+use projections::inventory::Server;
+use projections::model::Compute;
 use sensors::{ForwardedPorts, GuestNic, Mode, Policy, SystemRules, VirtualServer};
 
 /// The policy of a host with these exemptions, in a cluster of hosts with these addresses.

@@ -20,8 +20,8 @@ use log_format::event::{
 };
 use node::wire::Warning;
 use node::{Input, Observation};
-use projections::decide::{Closed, Pair};
-use projections::plan::firewall::{AtSystem, Sparing};
+use projections::protection::firewall::{AtSystem, Sparing};
+use projections::protection::{Closed, Pair};
 use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
 use super::bridges::{self, BridgeSensor};

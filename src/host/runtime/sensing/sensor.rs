@@ -11,7 +11,7 @@ use config::{Config, SensorConfig};
 use log_format::ids::ServerId;
 use log_format::outcomes::Part;
 use log_format::time::Timestamp;
-use projections::host_status::SensorStatus;
+use projections::cluster::host_status::SensorStatus;
 use sensors::service::{Arrival, Connection, Phone, Summary};
 use sensors::{Coverage, Policy};
 

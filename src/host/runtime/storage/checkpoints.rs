@@ -22,8 +22,9 @@ use log_format::disk::StdDisk;
 use log_format::history::History;
 use log_format::ids::LogIndex;
 use node::{Handover, Input, state};
-use projections::projection::{Part, Progress};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
+use projections::model::projection::Progress;
+use projections::protection::Part;
 
 use super::fold;
 use crate::checkpoints::Checkpoints;

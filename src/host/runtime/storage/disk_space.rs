@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use log_format::disk::{Disk, Space as DiskSpace, StdDisk};
 use log_format::reserve::{Reserve, SpaceLimits, SpaceState};
-use projections::host_status::DiskState;
+use projections::cluster::host_status::DiskState;
 
 /// How often the free space is checked. Even a busy writer needs longer to fill the space above the
 /// limit.

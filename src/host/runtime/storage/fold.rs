@@ -17,7 +17,7 @@ use log_format::event::{ChapterCut, ChapterEvent, Event};
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, LogIndex};
 use node::state::foldable;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 /// The size of one block of entries. It has some hundred events, so that passing blocks between
 /// threads costs next to nothing.

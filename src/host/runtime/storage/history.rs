@@ -28,8 +28,8 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use log_format::verify;
 use node::state;
-use projections::read::ReadModels;
-use projections::saved::Forgotten;
+use projections::common::Forgotten;
+use projections::model::ReadModels;
 use tokio::sync::watch;
 
 use super::fold;

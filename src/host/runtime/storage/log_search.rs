@@ -14,8 +14,8 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use log_format::verify;
 use projections::audit::{Log, Span};
-use projections::backtest::Backtest;
-use projections::read::SortOrder;
+use projections::model::backtest::Backtest;
+use projections::protection::SortOrder;
 use tokio::sync::Semaphore;
 
 use super::history::{last_entry_accepted_by, refuse_future};

@@ -10,7 +10,7 @@ use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::merkle::Hash;
 use log_format::seal::Seal;
 use log_format::wal::LogPosition;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::{RepairSource, states};
 use crate::Input;

@@ -5,7 +5,7 @@ use log_format::disk::{Disk, DiskFile};
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::state::{self, Header, Name, Reader};
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::{RepairSource, STATES};
 use crate::seal::repair::RepairSources;

@@ -24,7 +24,7 @@ use log_format::wal::{
     Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity,
     WalOptions, WalSetup,
 };
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 
 use super::*;
 use crate::seal::fetch::{FetchOrder, Fetcher, read_file_part};

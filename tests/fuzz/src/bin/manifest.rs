@@ -3,5 +3,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    projections::plan::fuzzing::manifest(bytes);
+    projections::model::fuzzing::manifest(bytes);
 });

@@ -4,7 +4,7 @@
 use std::io::Read;
 
 use engine_protocol::Manifest;
-use projections::decide::RefusalText;
+use projections::common::RefusalText;
 use serde::Deserialize;
 use zstd::stream::raw::{DParameter, Decoder, InBuffer, Operation, OutBuffer};
 

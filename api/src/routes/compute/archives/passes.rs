@@ -10,8 +10,11 @@ use engine_protocol::{ArchiveSession, ImportResult};
 use http::StatusCode;
 use log_format::event::{BackupExclusion, EngineKind, GuestAccess, OwnRules, ServerSpec};
 use log_format::ids::ServerId;
-use projections::decide::RefusalText;
-use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYSTEM, ServerChange};
+use projections::access::SYSTEM;
+use projections::common::{RefusalText, Refused};
+use projections::model::{CommandBody, ComputeCommand};
+use projections::networks::NicRequest;
+use projections::servers::ServerChange;
 use warp::reply::Response;
 
 use super::super::files::{discard_rest, stream_attachment};

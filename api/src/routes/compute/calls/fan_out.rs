@@ -10,10 +10,11 @@ use api_types::compute::{CallGap, CallGapCode, CallState, QualitySeries, ServerN
 use futures_util::future::join_all;
 use log_format::event::Privilege;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{
-    CommandBody, ComputeCommand, FormerCalls, HostState, RecordedSystem, Refused, Rights, SYSTEM,
-};
-use projections::read::ReadModels;
+use projections::access::{Rights, SYSTEM};
+use projections::cluster::HostState;
+use projections::common::Refused;
+use projections::customers::{FormerCalls, RecordedSystem};
+use projections::model::{CommandBody, ComputeCommand, ReadModels};
 
 use crate::app::App;
 use crate::auth::{check_origin, lock};
@@ -58,7 +59,7 @@ impl Scope {
             .inventory().servers()
             .filter(|server| rights.has_access_to(&server.profile.customer));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
-        let of_server = |server: &projections::decide::Server| {
+        let of_server = |server: &projections::inventory::Server| {
             (
                 RecordedSystem::Server(server.id),
                 server.profile.customer.clone(),

@@ -7,7 +7,9 @@ use api_types::compute::{
 use api_types::routes::JsonBody;
 use http::StatusCode;
 use log_format::event::{CallRetention, CustomerTollFraudSet, HomeCountrySet, RuleMode};
-use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, normalise_name};
+use projections::common::{Refused, normalise_name};
+use projections::customers::RetentionChange;
+use projections::model::{CommandBody, ComputeCommand};
 
 use crate::error::ApiError;
 use crate::routes::call::Call;

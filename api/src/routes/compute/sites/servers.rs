@@ -8,11 +8,10 @@ use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, Privilege, RecoveryPoint, SourceState, TaskKind, Text};
 use log_format::ids::ServerId;
-use projections::decide::RefusalText;
-use projections::decide::{
-    CommandBody, Compute, ComputeCommand, Expiry, ListItem, MAX_BATCH, Refused, RemoteCommand,
-    Task, quoted,
-};
+use projections::common::{RefusalText, Refused, quoted};
+use projections::inventory::Task;
+use projections::model::{CommandBody, Compute, ComputeCommand, RemoteCommand};
+use projections::protection::{Expiry, ListItem, MAX_BATCH};
 
 use super::{find_site, site_error};
 use crate::app::App;

@@ -1,9 +1,10 @@
 //! What alerts and `readiness` say of servers that their gateway fences, and of those that it does
 //! not.
 
-use projections::alerts::{FailoverOutcome, off_network_cause};
-use projections::decide::ProbeVerdict;
-use projections::readiness::{GapKind, Readiness, servers_fenced_by_majority};
+use projections::alerts::off_network_cause;
+use projections::alerts::readiness_report::{GapKind, Readiness, servers_fenced_by_majority};
+use projections::failover::FailoverOutcome;
+use projections::networks::ProbeVerdict;
 
 use super::*;
 

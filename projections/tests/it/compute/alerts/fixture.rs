@@ -4,13 +4,10 @@ use std::time::Duration;
 
 use engine_protocol::{Connection, Gauges, LimitUsage, PoolLiveness};
 use log_format::outcomes::{Outcome, Outcomes};
-use projections::alerts::{
-    AlertChanges, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, open_alerts,
-    own_findings, recorded_alerts, shared_findings,
-};
-use projections::cluster_view::ClusterView;
-use projections::host_status::{FirewallMode, HostStatus};
-use projections::read::Hosting;
+use projections::alerts::{AlertChanges, Hosting, OwnFacts, ServerCondition, ServerFacts, Tracker, open_alerts, own_findings, recorded_alerts, shared_findings};
+use projections::cluster::cluster_view::ClusterView;
+use projections::cluster::host_status::{FirewallMode, HostStatus};
+use projections::servers::PhoneFacts;
 
 use super::*;
 

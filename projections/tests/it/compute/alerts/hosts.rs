@@ -1,8 +1,8 @@
 //! Test cases for alerts about hosts: what the log knows of them, and what they report in their
 //! pings.
 
-use projections::host_status::{Danger, DiskState, FirewallMode};
-use projections::read::SystemTest;
+use projections::cluster::SystemTest;
+use projections::cluster::host_status::{Danger, DiskState, FirewallMode};
 
 use super::*;
 
@@ -107,7 +107,7 @@ pub(super) const ROWS: &[Row] = &[
                     .cluster
                     .world
                     .now
-                    .after(projections::times::DAY * 364),
+                    .after(projections::common::times::DAY * 364),
             )
         },
         |fixture| {
@@ -116,7 +116,7 @@ pub(super) const ROWS: &[Row] = &[
                     .cluster
                     .world
                     .now
-                    .after(projections::times::DAY * 400),
+                    .after(projections::common::times::DAY * 400),
             )
         },
     ),

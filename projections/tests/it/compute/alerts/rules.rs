@@ -1,11 +1,12 @@
 //! What ends an alert and what does not, which side it blames, and what it says of servers.
 
 use log_format::outcomes::{OfficesGone, Outcome};
-use projections::alerts::{
-    Affected, AlertTarget, FailoverOutcome, FaultySide, PhoneFacts, ServerCondition, ServerFacts,
-};
-use projections::host_status::Danger;
-use projections::readiness::AlertDelivery;
+use projections::alerts::readiness_report::AlertDelivery;
+use projections::alerts::{Affected, ServerCondition, ServerFacts};
+use projections::cluster::host_status::Danger;
+use projections::failover::FailoverOutcome;
+use projections::inventory::AlertTarget;
+use projections::servers::{FaultySide, PhoneFacts};
 
 use super::fixture::{filled, serving};
 use super::own::refusal;

@@ -1,7 +1,7 @@
 //! Test cases for alerts about the whole cluster: its settings, feeds, outbox and licence.
 
-use projections::license::LicenseFile;
-use projections::times::DAY;
+use projections::cluster::license_file::LicenseFile;
+use projections::common::times::DAY;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use super::*;

@@ -6,7 +6,8 @@ use log_format::event::{
     Destination, HostFault, PoolRef, RecoveryPoint, SnapshotPurpose, Step, TaskKind,
 };
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Compute, Task};
+use projections::inventory::Task;
+use projections::model::Compute;
 
 use crate::servers::plain::START;
 use crate::servers::sequences::messages::RemovalPrompt;

@@ -2,10 +2,9 @@
 
 use engine_protocol::{PoolFault, PoolLiveness};
 use log_format::event::{Alert, HostFault, Severity};
-use projections::alerts::{OwnFacts, open_alerts, own_findings};
-use projections::cluster_view::ClusterView;
-use projections::decide::Server;
-use projections::read::Hosting;
+use projections::alerts::{Hosting, OwnFacts, open_alerts, own_findings};
+use projections::cluster::cluster_view::ClusterView;
+use projections::inventory::Server;
 
 use crate::servers::phones::PathFault;
 use crate::servers::sequences::cluster::Power;

@@ -3,7 +3,7 @@
 
 use log_format::event::{RecoveryPoint, SnapshotPurpose, Step, TaskKind};
 use log_format::ids::HostId;
-use projections::decide::Task;
+use projections::inventory::Task;
 
 use crate::servers::engine::{SHARED, Store};
 use crate::servers::sequences::messages::{RemovalPrompt, is_announced};

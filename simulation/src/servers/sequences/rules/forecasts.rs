@@ -2,10 +2,9 @@
 
 use log_format::event::TaskKind;
 use log_format::ids::{HostId, ServerId};
-use projections::cluster_view::ClusterView;
-use projections::decide::Survival;
-use projections::read::Hosting;
-use projections::readiness;
+use projections::alerts::{Hosting, readiness_report as readiness};
+use projections::cluster::cluster_view::ClusterView;
+use projections::failover::Survival;
 
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::writes::Write;

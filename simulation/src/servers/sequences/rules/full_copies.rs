@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{Destination, PoolRef, ServerSpec, SnapshotPurpose, TaskKind};
 use log_format::ids::{HostId, ServerId, TaskId};
-use projections::decide::{Server, Task};
+use projections::inventory::{Server, Task};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};

@@ -1,7 +1,8 @@
 //! Rule 1 where a server has two states: the newer one wins, or is kept. Each step begins at rest
 //! and with a healthy server, so that the expected result is known.
 
-use projections::decide::{ComputeCommand, Server};
+use projections::inventory::Server;
+use projections::model::ComputeCommand;
 
 use crate::servers::engine::SHARED;
 use crate::servers::sequences::Check;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::event::HostFault;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Server, Task};
+use projections::inventory::{Server, Task};
 
 use super::{DesiredPower, Guest};
 use crate::servers::engine::HOST_WAIT;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Server, Task};
+use projections::inventory::{Server, Task};
 
 use super::Guest;
 use crate::servers::sequences::cluster::Power;

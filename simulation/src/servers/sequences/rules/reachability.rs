@@ -7,8 +7,9 @@ use std::net::IpAddr;
 
 use log_format::event::{Forward, ServerSpec};
 use log_format::ids::ServerId;
-use projections::alerts::AlertKind;
-use projections::decide::{SYSTEM, Server};
+use projections::access::SYSTEM;
+use projections::common::AlertKind;
+use projections::inventory::Server;
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::messages::has_trunks;

@@ -3,7 +3,7 @@
 
 use log_format::event::{Step, TaskKind, TaskOutcome};
 use log_format::ids::ServerId;
-use projections::decide::Task;
+use projections::inventory::Task;
 
 use super::DesiredPower;
 use crate::servers::sequences::link::counterpart_id;

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use log_format::event::{Alert, HostFault, LeftoverKind, PoolRef, TaskKind, TaskOutcome};
 use log_format::ids::{HostId, ServerId};
-use projections::alerts::{AlertKind, shared_findings};
-use projections::cluster_view::ClusterView;
-use projections::decide::Task;
+use projections::alerts::shared_findings;
+use projections::cluster::cluster_view::ClusterView;
+use projections::common::AlertKind;
+use projections::inventory::Task;
 
 use crate::servers::engine::SHARED;
 use crate::servers::sequences::servers::describe;

@@ -6,7 +6,9 @@ use api::ports::GuestSession;
 use engine_protocol::session::{CertificateSession, Frame, SessionRequest};
 use futures_util::future::join_all;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{AddressFailover, Compute, Server};
+use projections::inventory::Server;
+use projections::model::Compute;
+use projections::networks::AddressFailover;
 
 use super::to_short_line;
 use crate::runtime::compute::host::EngineHost;

@@ -9,7 +9,8 @@ use futures_util::future::join_all;
 use log_format::event::{CertificateInstalled, CertificateIssued, Subject};
 use log_format::ids::SecretId;
 use log_format::time::Timestamp;
-use projections::decide::{CertificateCommand, ComputeCommand};
+use projections::model::ComputeCommand;
+use projections::networks::CertificateCommand;
 
 use super::{shell_request, to_short_line};
 use crate::runtime::compute::host::EngineHost;

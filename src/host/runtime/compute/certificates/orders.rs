@@ -11,7 +11,9 @@ use engine_protocol::session::{CertificateSession, SessionRequest};
 use log_format::event::{
     AcmeSet, AcmeSettings, CertificateFailed, CertificateIssued, Sealed, Subject,
 };
-use projections::decide::{CertificateCommand, ComputeCommand, Server, foreign_name_text};
+use projections::inventory::Server;
+use projections::model::ComputeCommand;
+use projections::networks::{CertificateCommand, foreign_name_text};
 use tokio::time::timeout;
 
 use super::challenges::{ChallengeTargets, Challenges};

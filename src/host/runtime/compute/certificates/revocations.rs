@@ -10,7 +10,8 @@ use anyhow::anyhow;
 use api::ports::RunsOn;
 use log_format::event::{AcmeSet, CertificateNoted, CertificateRevoked};
 use log_format::time::Timestamp;
-use projections::decide::{CertificateCommand, ComputeCommand};
+use projections::model::ComputeCommand;
+use projections::networks::CertificateCommand;
 use tokio::time::timeout;
 
 use super::orders::ACCOUNT_KEY_PURPOSE;

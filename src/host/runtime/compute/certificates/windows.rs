@@ -9,7 +9,8 @@ use api::ports::RunsOn;
 use log_format::event::{AcmeSettings, CertificateIssued, RenewalRescheduled};
 use log_format::ids::SecretId;
 use log_format::time::Timestamp;
-use projections::decide::{CertificateCommand, ComputeCommand};
+use projections::model::ComputeCommand;
+use projections::networks::CertificateCommand;
 
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};

@@ -9,7 +9,7 @@ use api::ports::RunsOn;
 use futures_util::future::join_all;
 use log_format::event::{Problem, SiteAllowlistSet};
 use log_format::ids::PairingId;
-use projections::decide::ReportedServer;
+use projections::sites::ReportedServer;
 use sha2::{Digest, Sha256};
 
 use super::wire::SiteRequest;

@@ -18,12 +18,14 @@ use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
 use log_format::ids::{PairingId, RecoveryPointId, ServerId, TaskId};
-use projections::decide::{
-    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ReportedServer, quota_text,
-    site_feed_name,
-};
-use projections::feeds::{self, FeedEntries};
-use projections::plan::manifests::found_copy;
+use projections::copies::{MAX_OFFERS, quota_text};
+use projections::inventory::MAX_GRACE;
+use projections::lists::feeds::FeedEntries;
+use projections::lists::feeds;
+use projections::model::RemoteReport;
+use projections::servers::FoundRecoveryPoint;
+use projections::servers::plan::manifests::found_copy;
+use projections::sites::{ReportedServer, site_feed_name};
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};

@@ -9,7 +9,7 @@ use consensus::rt::pairing::PairingKey;
 use log_format::event::{Problem, ProblemCode, Sealed};
 use log_format::ids::{HostId, PairingId};
 use log_format::seal::hex;
-use projections::decide::Pairing;
+use projections::sites::Pairing;
 use sha2::{Digest, Sha256};
 
 use super::source::{Target, split_address};

@@ -10,7 +10,8 @@ use engine_protocol::{Priority, TransferRequest};
 use engines::streams::{self, Admission};
 use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, Transfer};
 use log_format::ids::{PairingId, ServerId};
-use projections::decide::{RemoteReport, ReportedServer};
+use projections::model::RemoteReport;
+use projections::sites::ReportedServer;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 

@@ -10,7 +10,7 @@ use consensus::rt::bulk::RawStream;
 use engine_protocol::session::{Frame, MAX_BODY};
 use engines::session::{read_frame, write_frame};
 use log_format::event::{Problem, ProblemCode};
-pub(in crate::runtime::compute) use projections::plan::site_request::SiteRequest;
+pub(in crate::runtime::compute) use projections::sites::request::SiteRequest;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::HostState;
+use projections::cluster::HostState;
 use tokio::task::spawn_blocking;
 
 use super::exchange::Stores;

@@ -4,7 +4,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use log_format::ids::HostId;
-use projections::decide::{Compute, Server};
+use projections::inventory::Server;
+use projections::model::Compute;
 
 /// The time between two requests about a server that is replicated to this host.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(3_900);

@@ -10,7 +10,7 @@ use calls::{MissingCalls, Part};
 use data_encoding::BASE64;
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
-use projections::decide::RecordedSystem;
+use projections::customers::RecordedSystem;
 
 use super::copy_holders::is_copy_holder;
 use super::files::{Copies, FileSelection};

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Compute, Server};
+use projections::inventory::Server;
+use projections::model::Compute;
 
 use super::copy_holders::{is_copy_holder, poll_interval};
 use super::messages::{Copied, FilesResponse};

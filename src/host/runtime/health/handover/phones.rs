@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use data_encoding::BASE64;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Compute, Server};
+use projections::inventory::Server;
+use projections::model::Compute;
 
 use super::copy_holders::{host_to_copy_from, poll_interval};
 use crate::runtime::handle::HostHandle;

@@ -10,7 +10,7 @@ use log_format::wal::{
     Batch, ConfState, Durability, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
     WalSetup,
 };
-use projections::decide::{Command, CommandBody, Decision, decide};
+use projections::model::{Command, CommandBody, Decision, decide};
 
 use super::*;
 

@@ -1,0 +1,4 @@
+//! TODO
+
+pub(crate) mod certificates;
+pub(crate) mod routes;

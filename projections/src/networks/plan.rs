@@ -1,0 +1,4 @@
+//! TODO
+
+pub mod guard;
+pub mod routing;

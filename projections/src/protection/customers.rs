@@ -1,0 +1,5 @@
+//! TODO
+
+pub mod plan;
+pub(super) mod rules;
+pub(super) mod view;

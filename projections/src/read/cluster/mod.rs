@@ -1,3 +1,0 @@
-//! Read models of the cluster itself.
-
-pub(super) mod hosts;

@@ -1,0 +1,6 @@
+//! TODO
+
+pub(crate) mod audio;
+pub(crate) mod phones;
+pub mod reachability;
+pub(super) mod test_calls;
