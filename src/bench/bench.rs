@@ -31,7 +31,7 @@ use anyhow::Context;
 use clap::{ArgGroup, Args, Subcommand};
 use cli::host::Remote;
 use cli::{Failure, Host, output};
-use projections::decide::MAX_BATCH;
+use projections::protection::MAX_BATCH;
 use serde::Serialize;
 
 use self::generator::{FILE_HEADER, Generator, Settings};

@@ -44,7 +44,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         host,
     } = command;
     let mut path = format!(
-        "/access/explain?user={}&action={action}&target={}",
+        "{}?user={}&action={action}&target={}",
+        api_path!(EXPLAIN_ACCESS),
         percent_encoded(user),
         percent_encoded(target)
     );

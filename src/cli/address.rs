@@ -8,13 +8,15 @@ use api_types::protection::{
     Unblocked,
 };
 use clap::Args;
-use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
+use projections::cluster::MAX_BLOCK_SECONDS;
+use projections::protection::{MAX_BATCH, MAX_UNBLOCKED};
 use serde::Serialize;
 
 use super::compute::customer_protection::CustomerScope;
 use super::print::{format_block_scope, format_time_or_never};
 use super::table::Table;
 use super::{Failure, Format, Host, output, requests};
+use crate::client::Unencoded;
 
 #[derive(Args)]
 pub struct Block {
@@ -76,7 +78,7 @@ pub fn list(arguments: &List) -> Result<(), Failure> {
     TABLE
         .print_pages(
             &arguments.host,
-            "/blocks?",
+            &format!("{}?", api_path!(LIST_BLOCKS)),
             arguments.limit,
             arguments.format,
         )
@@ -137,9 +139,13 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
     };
     let items: Vec<PostBlock> = addresses.iter().map(item).collect();
     match items.as_slice() {
-        [item] => _ = requests::send::<Blocked>(host, "POST", "/blocks", item)?,
+        [item] => _ = requests::send::<Blocked>(host, &api_change!(BLOCK_ADDRESS), item)?,
         _ => {
-            _ = requests::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?
+            _ = requests::send::<BatchBlocked>(
+                host,
+                &api_change!(BLOCK_ADDRESSES),
+                &PostBatch { items },
+            )?
         }
     }
     for address in addresses {
@@ -172,10 +178,11 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
         return unblock_all(addresses, host);
     }
     let allow = allow_for
-        .map(|seconds| format!("?allow_seconds={seconds}"))
+        .map(|seconds| format!("allow_seconds={seconds}"))
         .unwrap_or_default();
     for address in addresses {
-        requests::send_empty::<Written>(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
+        let request = api_change!(UNBLOCK, Unencoded(address)).with_query(&allow);
+        requests::send_empty::<Written>(host, &request)?;
         print_unblocked(*address, host);
     }
     Ok(())
@@ -186,7 +193,8 @@ fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     let body = PostUnblocked {
         addresses: addresses.iter().map(IpAddr::to_string).collect(),
     };
-    let Unblocked { log_index, missing } = requests::send(host, "POST", "/blocks/remove", &body)?;
+    let Unblocked { log_index, missing } =
+        requests::send(host, &api_change!(UNBLOCK_ADDRESSES), &body)?;
     for address in addresses {
         if log_index.is_some() && !missing.contains(&address.to_string()) {
             print_unblocked(*address, host);
@@ -214,7 +222,8 @@ struct AddressResult<'a> {
 /// Fetches the current explanation of an address, and adds it to the command's result; `None` if it
 /// cannot be read.
 fn fetch_explanation(address: IpAddr, host: &Host) -> Option<Explanation> {
-    let explained: Option<Explanation> = requests::get(host, &format!("/ip/{address}")).ok();
+    let explained: Option<Explanation> =
+        requests::get(host, &api_path!(EXPLAIN_ADDRESS, Unencoded(address))).ok();
     let (decision, sentence) = explained
         .as_ref()
         .map(|explanation| (&explanation.decision, explanation.sentence.as_str()))

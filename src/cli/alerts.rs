@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
 use super::address::seconds;
-use super::client::{parse_non_empty, percent_encoded};
+use super::client::parse_non_empty;
 use super::print::{escape_for_terminal, format_time_or_never};
 use super::table::all_pages;
 use super::{Failure, Format, Host, Received, output, requests};
@@ -65,26 +65,21 @@ pub fn run(
         host,
     }: &Arguments,
 ) -> Result<(), Failure> {
-    let path = |id: &str| format!("/alerts/{}/silence", percent_encoded(id));
     match command {
         None => return list(host, *all, *format),
         Some(Command::Silence { id, length, host }) => {
             let silence = PutSilence {
                 seconds: u32::try_from(*length).unwrap_or(u32::MAX),
             };
-            requests::send::<IgnoredAny>(host, "PUT", &path(id), &silence)?;
+            requests::send::<IgnoredAny>(host, &api_change!(SILENCE_ALERT, id), &silence)?;
             println!("silenced the alert {id}; `palisade alerts unsilence {id}` ends that");
         }
         Some(Command::Dismiss { id, host }) => {
-            requests::send_empty::<IgnoredAny>(
-                host,
-                "POST",
-                &format!("/alerts/{}/dismissal", percent_encoded(id)),
-            )?;
+            requests::send_empty::<IgnoredAny>(host, &api_change!(DISMISS_ALERT, id))?;
             println!("dismissed the alert {id}; it comes back if the failure is seen again");
         }
         Some(Command::Unsilence { id, host }) => {
-            requests::send_empty::<IgnoredAny>(host, "DELETE", &path(id))?;
+            requests::send_empty::<IgnoredAny>(host, &api_change!(UNSILENCE_ALERT, id))?;
             println!("the alert {id} is not silenced");
         }
     }
@@ -92,8 +87,11 @@ pub fn run(
 }
 
 fn list(host: &Host, all: bool, format: Format) -> Result<(), Failure> {
-    let rows: Vec<Received<ClusterAlert>> =
-        all_pages(host, "/alerts", if all { "&all=true" } else { "" })?;
+    let rows: Vec<Received<ClusterAlert>> = all_pages(
+        host,
+        &api_path!(LIST_ALERTS),
+        if all { "&all=true" } else { "" },
+    )?;
     match format {
         Format::Json => output::print_list(&rows),
         Format::Text if rows.is_empty() => println!("no alerts"),

@@ -120,7 +120,7 @@ pub fn run(
         host,
     }: &Arguments,
 ) -> Result<(), Failure> {
-    let path = format!("/attacks?{}", search.parameters()?);
+    let path = format!("{}?{}", api_path!(LIST_ATTACKS), search.parameters()?);
     if *format == Format::Json {
         return for_each_item::<Received<Attack>>(host, &path, *limit, output::print_item)
             .map(drop);

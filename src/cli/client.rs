@@ -11,12 +11,15 @@
 )]
 
 mod endpoint;
+#[macro_use]
+mod routes;
 mod sessions;
 mod trust;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use api_types::routes::PREFIX;
 use config::{Config, LOCAL_TOKEN};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
@@ -29,6 +32,7 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use self::endpoint::Endpoint;
+pub use self::routes::{ChangeRequest, Segment, Unencoded};
 pub use self::sessions::Socket;
 
 /// Maximum size of an answer: a full page of the longest list fits.
@@ -141,14 +145,29 @@ impl Client {
     }
 
     /// The text of an HTTP request, for a connection from [`Self::open`].
-    pub fn raw_request_text(&self, method: &str, path: &str, body: &str) -> String {
+    pub fn raw_request_text(&self, change: &ChangeRequest, body: &str) -> String {
+        let ChangeRequest { method, path } = change;
         let address = &self.endpoint.authority;
         let token = &self.token;
         let length = body.len();
         format!(
-            "{method} /api/v1{path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n\
+            "{method} {PREFIX}{path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n\
              content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
         )
+    }
+
+    /// Reads what is at a path from `api_path!`.
+    pub async fn get(&self, path: &str) -> Result<Answer, ClientError> {
+        self.ask("GET", path, None).await
+    }
+
+    /// Sends a change, with `body` as JSON.
+    pub async fn send(
+        &self,
+        change: &ChangeRequest,
+        body: Option<&Value>,
+    ) -> Result<Answer, ClientError> {
+        self.ask(change.method, &change.path, body).await
     }
 
     /// Sends one request, with `body` as JSON.
@@ -172,12 +191,11 @@ impl Client {
     /// read.
     pub async fn send_if_unchanged(
         &self,
-        method: &str,
-        path: &str,
+        change: &ChangeRequest,
         body: &Value,
         version: u64,
     ) -> Result<Answer, ClientError> {
-        let mut request = self.build_request(method, path, Some(body))?;
+        let mut request = self.build_request(change.method, &change.path, Some(body))?;
         let tag = hyper::http::HeaderValue::from_str(&format!("\"{version}\""))
             .map_err(hyper::http::Error::from)?;
         request.headers_mut().insert(hyper::header::IF_MATCH, tag);
@@ -187,11 +205,11 @@ impl Client {
     /// Uploads a file.
     pub async fn send_file(
         &self,
-        path: &str,
+        change: &ChangeRequest,
         content_type: &str,
         file: Vec<u8>,
     ) -> Result<Answer, ClientError> {
-        let mut request = self.build_request("POST", path, None)?;
+        let mut request = self.build_request(change.method, &change.path, None)?;
         let content_type =
             hyper::http::HeaderValue::from_str(content_type).map_err(hyper::http::Error::from)?;
         request
@@ -244,7 +262,7 @@ impl Client {
         let bytes = body.map(Value::to_string).unwrap_or_default();
         Ok(Request::builder()
             .method(method)
-            .uri(format!("/api/v1{path}"))
+            .uri(format!("{PREFIX}{path}"))
             .header("host", &self.endpoint.authority)
             .header(
                 "user-agent",

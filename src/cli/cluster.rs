@@ -20,7 +20,7 @@ use clap::{Args, Subcommand};
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
 use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
-use projections::read::moment;
+use projections::common::moment;
 use serde::Serialize;
 
 pub use self::membership::enrol;
@@ -163,12 +163,11 @@ fn parse_named_address(text: &str) -> Result<(String, SocketAddr), String> {
 }
 
 fn status(arguments: &Status) -> Result<(), Failure> {
-    let path = if arguments.state_hash {
-        "/cluster?state_hash=true"
-    } else {
-        "/cluster"
-    };
-    let cluster: Received<Cluster> = requests::get(&arguments.host, path)?;
+    let mut path = api_path!(SHOW_CLUSTER);
+    if arguments.state_hash {
+        path.push_str("?state_hash=true");
+    }
+    let cluster: Received<Cluster> = requests::get(&arguments.host, &path)?;
     if arguments.format == Format::Json {
         output::print_document(&cluster);
     } else {

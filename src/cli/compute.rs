@@ -61,7 +61,7 @@ use api_types::compute::{Lack, ServerProblem, format_seconds};
 use clap::Args;
 use engine_protocol::format_bytes;
 use log_format::time::Timestamp;
-use projections::read::moment;
+use projections::common::moment;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
@@ -69,6 +69,7 @@ use super::client::{parse_non_empty, percent_encoded};
 use super::print::escape_for_terminal;
 use super::requests::{Received, get, send, send_empty};
 use super::{Failure, Format, Host};
+use crate::client::ChangeRequest;
 
 /// The options that all `list` commands share.
 #[derive(Args)]
@@ -89,10 +90,6 @@ pub struct NameArguments {
     name: String,
     #[command(flatten)]
     host: Host,
-}
-
-fn resource_path(folder: &str, name: &str) -> String {
-    format!("/{folder}/{}", percent_encoded(name))
 }
 
 /// The query of a request, with the parameters that have a value.
@@ -153,13 +150,13 @@ struct WithItems<T, R> {
 }
 
 /// Sends a change whose answer the command does not read.
-fn submit(host: &Host, method: &str, path: &str, form: &impl Serialize) -> Result<(), Failure> {
-    send::<IgnoredAny>(host, method, path, form).map(drop)
+fn submit(host: &Host, request: &ChangeRequest, form: &impl Serialize) -> Result<(), Failure> {
+    send::<IgnoredAny>(host, request, form).map(drop)
 }
 
 /// Sends a change without a body, and ignores the answer.
-fn submit_empty(host: &Host, method: &str, path: &str) -> Result<(), Failure> {
-    send_empty::<IgnoredAny>(host, method, path).map(drop)
+fn submit_empty(host: &Host, request: &ChangeRequest) -> Result<(), Failure> {
+    send_empty::<IgnoredAny>(host, request).map(drop)
 }
 
 /// Converts an option's text into the type that the request uses for it.

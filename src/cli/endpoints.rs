@@ -8,6 +8,7 @@ use ipnet::IpNet;
 use super::lists::parse_network;
 use super::table::Table;
 use super::{Failure, Format, Host, requests};
+use crate::client::Unencoded;
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -73,20 +74,20 @@ pub(crate) fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure
                 name: name.clone(),
                 customer: customer.clone(),
             };
-            requests::send::<Written>(host, "PUT", &path(network), &body)?;
+            requests::send::<Written>(host, &api_change!(NAME_ENDPOINT, segment(network)), &body)?;
             println!("{network} is named {name}");
             Ok(())
         }
         Some(Command::Remove(Remove { network, host })) => {
-            requests::send_empty::<Written>(host, "DELETE", &path(network))?;
+            requests::send_empty::<Written>(host, &api_change!(UNNAME_ENDPOINT, segment(network)))?;
             println!("{network} has no name any more");
             Ok(())
         }
     }
 }
 
-fn path(network: &IpNet) -> String {
-    format!("/endpoints/{}", network.to_string().replace('/', "%2F"))
+fn segment(network: &IpNet) -> Unencoded<String> {
+    Unencoded(network.to_string().replace('/', "%2F"))
 }
 
 fn show(List { format, host }: &List) -> Result<(), Failure> {
@@ -97,7 +98,12 @@ fn show(List { format, host }: &List) -> Result<(), Failure> {
         empty,
     };
     table
-        .print_pages(host, "/endpoints?sort=network&", None, *format)
+        .print_pages(
+            host,
+            &format!("{}?sort=network&", api_path!(LIST_ENDPOINTS)),
+            None,
+            *format,
+        )
         .map(drop)
 }
 
@@ -124,11 +130,11 @@ mod tests {
     #[test]
     fn the_slash_of_a_network_is_no_part_of_the_path() {
         assert_eq!(
-            path(&"10.1.0.0/16".parse().unwrap()),
+            api_change!(NAME_ENDPOINT, segment(&"10.1.0.0/16".parse().unwrap())).path,
             "/endpoints/10.1.0.0%2F16"
         );
         assert_eq!(
-            path(&"2001:db8::1/128".parse().unwrap()),
+            api_change!(NAME_ENDPOINT, segment(&"2001:db8::1/128".parse().unwrap())).path,
             "/endpoints/2001:db8::1%2F128"
         );
     }

@@ -78,7 +78,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => list(arguments),
         Command::Show(Named { name, host }) => {
             let feed = TABLE.print_named(
-                requests::get::<api_types::List<_>>(host, "/feeds")?.items,
+                requests::get::<api_types::List<_>>(host, &api_path!(LIST_FEEDS))?.items,
                 "feeds",
                 name,
             )?;
@@ -100,34 +100,34 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 lasts_seconds: *lasts,
                 mode: mode.as_deref().map(Into::into),
             };
-            requests::send::<Written>(host, "POST", "/feeds", &body)?;
+            requests::send::<Written>(host, &api_change!(FOLLOW_FEED), &body)?;
             println!("subscribed to {name}, fetching it now");
             println!("`palisade feeds list` shows the result");
             Ok(())
         }
         Command::Remove(Named { name, host }) => {
-            requests::send_empty::<Written>(host, "DELETE", &path(name))?;
+            requests::send_empty::<Written>(host, &api_change!(LEAVE_FEED, segment(name)))?;
             println!("unsubscribed from {name}");
             Ok(())
         }
         Command::Refresh(Named { name, host }) => {
-            requests::send_empty::<Written>(host, "POST", &format!("{}/refresh", path(name)))?;
+            requests::send_empty::<Written>(host, &api_change!(REFRESH_FEED, segment(name)))?;
             println!("fetching {name} now");
             Ok(())
         }
     }
 }
 
-/// The API path of a feed. A feed's name has no characters that need escaping.
-fn path(name: &str) -> String {
-    let safe_characters = name
-        .chars()
-        .filter(|character| character.is_ascii_alphanumeric() || *character == '-');
-    format!("/feeds/{}", safe_characters.collect::<String>())
+/// The path segment of a feed. A feed's name has no characters that need escaping.
+fn segment(name: &str) -> String {
+    name.chars()
+        .filter(|character| character.is_ascii_alphanumeric() || *character == '-')
+        .collect()
 }
 
 fn list(List { format, host }: &List) -> Result<(), Failure> {
-    let feeds = requests::get::<api_types::List<Received<Feed>>>(host, "/feeds")?.items;
+    let feeds =
+        requests::get::<api_types::List<Received<Feed>>>(host, &api_path!(LIST_FEEDS))?.items;
     TABLE.print(&feeds, *format);
     if *format == Format::Text {
         for line in feeds.iter().filter_map(|feed| format_fetch_failure(feed)) {

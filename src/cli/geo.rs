@@ -70,16 +70,16 @@ struct HostDatabase {
 }
 
 fn status(Status { format, host }: &Status) -> Result<(), Failure> {
-    let geo: Received<Geo> = requests::get(host, "/geo")?;
+    let geo: Received<Geo> = requests::get(host, &api_path!(SHOW_GEO))?;
     if *format == Format::Json {
-        let hosts = requests::get::<List<HostDatabase>>(host, "/hosts")?.items;
+        let hosts = requests::get::<List<HostDatabase>>(host, &api_path!(LIST_HOSTS))?.items;
         output::print_document(&Databases {
             cluster: geo,
             hosts,
         });
         return Ok(());
     }
-    let hosts: List<cluster::Host> = requests::get(host, "/hosts")?;
+    let hosts: List<cluster::Host> = requests::get(host, &api_path!(LIST_HOSTS))?;
     match &geo.database {
         Some(GeoDatabase {
             digest,
@@ -113,15 +113,15 @@ fn update(
         host,
     }: &Update,
 ) -> Result<(), Failure> {
-    let confirm = if *confirm { "?confirm=true" } else { "" };
+    let confirm = if *confirm { "confirm=true" } else { "" };
     let answer: Result<GeoChosen, Failure> = match file {
-        None => requests::send_empty(host, "POST", &format!("/geo/fetch{confirm}")),
+        None => requests::send_empty(host, &api_change!(FETCH_GEO_DATABASE).with_query(confirm)),
         Some(path) => {
             let bytes = std::fs::read(path).with_context(|| format!("read {}", path.display()))?;
             let client = host.client()?;
-            let path = format!("/geo/database{confirm}");
+            let request = api_change!(UPLOAD_GEO_DATABASE).with_query(confirm);
             requests::parse_and_record_response(block_on(client.send_file(
-                &path,
+                &request,
                 "application/octet-stream",
                 bytes,
             ))?)

@@ -18,6 +18,7 @@ use super::lists::parse_network;
 use super::print::{escape_for_terminal, format_time_or_never};
 use super::when::{Period, format_with_nanoseconds};
 use super::{Failure, Format, Host, Received, output, requests};
+use crate::client::Unencoded;
 
 /// The pause between two polls of `--follow`.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
@@ -80,7 +81,10 @@ pub fn run(
         Some(address) => format!("source={}", percent_encoded(&address.to_string())),
         None => format!("of={}&routine={routine}", percent_encoded(subject)),
     };
-    let mut path = format!("/log?{filter}&only_matching=true&sort=index&per=200");
+    let mut path = format!(
+        "{}?{filter}&only_matching=true&sort=index&per=200",
+        api_path!(LIST_ENTRIES)
+    );
     path.extend(
         period
             .until
@@ -130,7 +134,8 @@ pub fn run(
     if let Some(address) = single_address {
         // Also explain the address: a feed or a country can block it without any event in its
         // history.
-        let explanation: Explanation = requests::get(host, &format!("/ip/{address}"))?;
+        let explanation: Explanation =
+            requests::get(host, &api_path!(EXPLAIN_ADDRESS, Unencoded(address)))?;
         println!("Now: {}", escape_for_terminal(&explanation.sentence));
     }
     Ok(())
@@ -166,7 +171,10 @@ fn print_entry(
         return Ok(());
     };
     if !causes.contains_key(&cause) {
-        let page: Page = requests::get(host, &format!("/log?since={cause}&until={cause}"))?;
+        let page: Page = requests::get(
+            host,
+            &format!("{}?since={cause}&until={cause}", api_path!(LIST_ENTRIES)),
+        )?;
         let sentence = page
             .items
             .first()

@@ -11,13 +11,15 @@
 
 #[macro_use]
 pub mod print;
+#[macro_use]
+pub mod client;
 
 pub mod access;
 pub mod address;
 pub mod alerts;
 pub mod attacks;
 pub mod check;
-pub mod client;
+
 pub mod cluster;
 pub mod compute;
 pub mod customer;

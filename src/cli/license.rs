@@ -14,7 +14,7 @@ use api_types::cluster::{
     FetchLicense, License, LicenseApplied, LicenseState, Licensing, PutLicense,
 };
 use clap::{Args, Subcommand};
-use projections::license::{LicenseFile, MAX_FILE_BYTES, read_key};
+use projections::cluster::license_file::{LicenseFile, MAX_FILE_BYTES, read_key};
 use serde::Deserialize;
 
 use super::print::{escape_for_terminal, format_time_or_never};
@@ -68,7 +68,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show(arguments) => show(arguments),
         Command::Issue(arguments) => issue::run(arguments),
         Command::Remove(Remove { host }) => {
-            requests::send_empty::<Written>(host, "DELETE", "/license")?;
+            requests::send_empty::<Written>(host, &api_change!(REMOVE_LICENSE))?;
             println!("removed the licence; the cluster has no host limit");
             Ok(())
         }
@@ -85,10 +85,9 @@ pub fn update(
 ) -> Result<(), Failure> {
     let key = key.clone();
     let force = *force;
-    let (method, path, body) = match file {
+    let (request, body) = match file {
         Some(path) => (
-            "PUT",
-            "/license",
+            api_change!(APPLY_LICENSE),
             requests::to_json_body(&PutLicense {
                 file: read_license_file(path)?,
                 key,
@@ -96,12 +95,11 @@ pub fn update(
             })?,
         ),
         None => (
-            "POST",
-            "/license/fetch",
+            api_change!(FETCH_LICENSE),
             requests::to_json_body(&FetchLicense { key, force })?,
         ),
     };
-    let answer = block_on(host.client()?.ask(method, path, Some(&body)))?;
+    let answer = block_on(host.client()?.send(&request, Some(&body)))?;
     if let Ok(Problem {
         code: ProblemCode::LicenseNotFetched,
         detail,
@@ -166,7 +164,7 @@ fn applied_lines(answer: &LicenseApplied) -> [String; 3] {
 }
 
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
-    let answer: Received<Licensing> = requests::get(host, "/license")?;
+    let answer: Received<Licensing> = requests::get(host, &api_path!(SHOW_LICENSE))?;
     if *format == Format::Json {
         output::print_document(&answer);
     } else if let Some(license) = &answer.license {

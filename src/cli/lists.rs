@@ -15,7 +15,7 @@ use api_types::protection::{
 use clap::{Args, Subcommand, ValueEnum};
 use ipnet::IpNet;
 use log_format::event::{AddressList, Text};
-use projections::decide::MAX_BATCH;
+use projections::protection::MAX_BATCH;
 
 use super::address::seconds;
 use super::compute::customer_protection::CustomerScope;
@@ -209,7 +209,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
         items: networks.iter().map(item).collect(),
         confirm: *confirm,
     };
-    requests::send::<Written>(host, "POST", &format!("/lists/{}", list.name()), &body)?;
+    requests::send::<Written>(host, &api_change!(ADD_TO_LIST, list.name()), &body)?;
     if note.chars().count() > Text::MAX_NOTE {
         eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
     }
@@ -243,8 +243,7 @@ fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
         };
         requests::send::<Written>(
             host,
-            "POST",
-            &format!("/lists/{}/remove", list.name()),
+            &api_change!(REMOVE_SEVERAL_FROM_LIST, list.name()),
             &body,
         )?;
         for network in batch {
@@ -267,7 +266,7 @@ fn show(list: AddressList, host: &Host, format: Format) -> Result<(), Failure> {
     let limit = (format == Format::Text).then_some(MAX_ROWS_SHOWN);
     let total = table.print_pages(
         host,
-        &format!("/lists/{}?sort=network&", list.name()),
+        &format!("{}?sort=network&", api_path!(SHOW_LIST, list.name())),
         limit,
         format,
     )?;
@@ -293,14 +292,12 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
         .as_ref()
         .map(|set| format!("&set={}", crate::client::percent_encoded(set)))
         .unwrap_or_default();
-    let path = format!(
-        "/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}",
-        list.name()
-    );
+    let request = api_change!(IMPORT_LIST, list.name())
+        .with_query(&format!("dry_run={dry_run}&confirm={confirm}{set}"));
     let bytes = read_import_file(file)?;
     let client = host.client()?;
     let answer: Imported = requests::parse_and_record_response(block_on(client.send_file(
-        &path,
+        &request,
         "text/plain",
         bytes,
     ))?)?;
@@ -444,7 +441,7 @@ fn export(list: AddressList, arguments: &Export) -> Result<(), Failure> {
         FileFormat::Json | FileFormat::Jsonl => return show(list, &arguments.host, Format::Json),
     };
     let client = arguments.host.client()?;
-    let path = format!("/lists/{}/export?format={format}", list.name());
+    let path = format!("{}?format={format}", api_path!(EXPORT_LIST, list.name()));
     body_or_failure(block_on(client.fetch_file(&path, &mut Output))?).map(|_| ())
 }
 

@@ -10,10 +10,10 @@ use api_types::cluster::{
 };
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use projections::mail_text::EXAMPLES;
+use projections::alerts::EXAMPLES;
 use serde::de::IgnoredAny;
 
-use super::client::{parse_non_empty, percent_encoded};
+use super::client::parse_non_empty;
 use super::print::{escape_for_terminal, format_time_or_never, or_dash};
 use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, Received, output, requests, secret};
@@ -171,7 +171,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set_mail_server(arguments)?,
         Command::Show { host } => show_mail_server(host)?,
         Command::Remove { host } => {
-            requests::send_empty::<Written>(host, "DELETE", "/mail/server")?;
+            requests::send_empty::<Written>(host, &api_change!(REMOVE_MAIL_SERVER))?;
             println!("no mail server");
         }
         Command::Test { to, example, host } => {
@@ -179,24 +179,22 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 to: to.clone(),
                 example: example.clone(),
             };
-            print_delivery_test(&requests::send(host, "POST", "/mail/test", &test)?)?;
+            print_delivery_test(&requests::send(host, &api_change!(TEST_MAIL), &test)?)?;
         }
         Command::Queue { all, format, host } => {
-            let mut messages: Vec<Received<OutboxMessage>> = all_pages(host, "/outbox", "")?;
+            let mut messages: Vec<Received<OutboxMessage>> =
+                all_pages(host, &api_path!(LIST_OUTBOX), "")?;
             messages.retain(|message| *all || message.state != MessageState::Sent);
             QUEUE_TABLE.print(&messages, *format);
         }
         Command::Retry { host } => {
-            requests::send_empty::<IgnoredAny>(host, "POST", "/outbox/retry")?;
+            requests::send_empty::<IgnoredAny>(host, &api_change!(RETRY_OUTBOX))?;
             println!(
                 "all waiting and failed messages are tried now; `palisade mail queue` shows how it goes"
             );
         }
         Command::Preview { what, html, host } => {
-            let letter: Received<Letter> = requests::get(
-                host,
-                &format!("{}/{}", preview_base_path(what), percent_encoded(what)),
-            )?;
+            let letter: Received<Letter> = requests::get(host, &preview_path(what))?;
             if output::is_json() {
                 output::print_indented(&letter);
                 return Ok(());
@@ -262,7 +260,7 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
             token_url: set.token_url.clone(),
         }),
     };
-    requests::send::<Written>(host, "PUT", "/mail/server", &body)?;
+    requests::send::<Written>(host, &api_change!(SET_MAIL_SERVER), &body)?;
     println!(
         "mail server: {}, port {port}, encryption {encryption}",
         escape_for_terminal(name)
@@ -287,7 +285,7 @@ fn read_secret_file(path: &Path) -> Result<String, Failure> {
 }
 
 fn show_mail_server(host: &Host) -> Result<(), Failure> {
-    let answer: Received<MailSettings> = requests::get(host, "/mail/server")?;
+    let answer: Received<MailSettings> = requests::get(host, &api_path!(SHOW_MAIL_SERVER))?;
     if output::is_json() {
         output::print_indented(&answer);
         return Ok(());
@@ -335,14 +333,14 @@ pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
     Ok(())
 }
 
-fn preview_base_path(mail_name: &str) -> &'static str {
+fn preview_path(mail_name: &str) -> String {
     if mail_name.parse::<u64>().is_ok() {
-        "/outbox"
+        api_path!(SHOW_OUTBOX_MAIL, mail_name)
     } else if ["today", "yesterday"].contains(&mail_name)
         || mail_name.starts_with(|first: char| first.is_ascii_digit())
     {
-        "/mail/summaries"
+        api_path!(SHOW_SUMMARY_MAIL, mail_name)
     } else {
-        "/mail/examples"
+        api_path!(SHOW_MAIL_EXAMPLE, mail_name)
     }
 }

@@ -4,7 +4,7 @@ use api_types::cluster::{MailChoice, MailChoiceShown, Notifications, PutNotifica
 use clap::{Args, Subcommand, ValueEnum};
 use serde::de::IgnoredAny;
 
-use super::client::{parse_non_empty, percent_encoded};
+use super::client::parse_non_empty;
 use super::print::escape_for_terminal;
 use super::table::joined;
 use super::{Failure, Format, Host, Received, output, requests};
@@ -87,7 +87,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         } => {
             output::print_document(&requests::get::<Received<Notifications>>(
                 host,
-                "/notifications",
+                &api_path!(SHOW_NOTIFICATIONS),
             )?);
             Ok(())
         }
@@ -135,12 +135,12 @@ fn set(
             "say what to change, as in --recipients noc@example.net; --help lists the options";
         return Err(Failure::Usage(advice.to_owned()));
     }
-    requests::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
+    requests::send::<IgnoredAny>(host, &api_change!(CHANGE_NOTIFICATIONS), &body)?;
     show(host)
 }
 
 fn show(host: &Host) -> Result<(), Failure> {
-    let settings: Received<Notifications> = requests::get(host, "/notifications")?;
+    let settings: Received<Notifications> = requests::get(host, &api_path!(SHOW_NOTIFICATIONS))?;
     output::merge_into_result(&settings);
     let daily = if settings.daily_summary {
         &settings.daily_at
@@ -186,14 +186,17 @@ fn show_or_set_user_choices(
             "name the user, as in --user ana@example.net".to_owned(),
         ));
     }
-    let owner = user.as_ref().map_or_else(
-        || "/me".to_owned(),
-        |user| format!("/users/{}", percent_encoded(user)),
-    );
-    let path = format!("{owner}/notifications");
+    let path = match user {
+        Some(user) => api_path!(SHOW_USER_NOTIFICATIONS, user),
+        None => api_path!(SHOW_OWN_NOTIFICATIONS),
+    };
     if alerts.is_some() || each_attack.is_some() || daily.is_some() {
+        let request = match user {
+            Some(user) => api_change!(CHOOSE_USER_NOTIFICATIONS, user),
+            None => api_change!(CHOOSE_OWN_NOTIFICATIONS),
+        };
         let _: IgnoredAny =
-            requests::read_modify_write(host, &path, "PUT", &path, |before: MailChoiceShown| {
+            requests::read_modify_write(host, &path, &request, |before: MailChoiceShown| {
                 Ok(MailChoice {
                     alerts: is_on(*alerts),
                     each_attack: is_on(*each_attack).unwrap_or(before.each_attack),

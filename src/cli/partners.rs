@@ -10,6 +10,7 @@ use super::address::address;
 use super::print::format_time_or_never;
 use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, requests};
+use crate::client::Unencoded;
 
 const TABLE: Table<Standing, 5> = Table {
     headings: ["SOURCE", "TELEPHONE SYSTEM", "LAST SEEN", "UNTIL", "WHY"],
@@ -54,7 +55,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Remove(Remove { address, host }) => {
-            requests::send_empty::<Written>(host, "DELETE", &format!("/partners/{address}"))?;
+            requests::send_empty::<Written>(
+                host,
+                &api_change!(REMOVE_PARTNER, Unencoded(address)),
+            )?;
             println!(
                 "{address} is an unknown source now, and cannot become a business partner for 30 days"
             );
@@ -73,7 +77,10 @@ fn list(
     let filter = address
         .map(|address| format!("&q={address}"))
         .unwrap_or_default();
-    TABLE.print(&all_pages(host, "/partners", &filter)?, *format);
+    TABLE.print(
+        &all_pages(host, &api_path!(LIST_PARTNERS), &filter)?,
+        *format,
+    );
     Ok(())
 }
 

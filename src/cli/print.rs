@@ -13,7 +13,7 @@ use std::process::exit;
 use api_types::Time;
 use log_format::event::Text;
 use log_format::time::Timestamp;
-use projections::read::moment;
+use projections::common::moment;
 
 use super::output;
 

@@ -57,7 +57,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 fn rebuild(arguments: &ProjectionArguments) -> Result<(), Failure> {
     let Rebuilding { number } =
-        requests::send_empty(&arguments.host, "POST", "/projections/rebuild")?;
+        requests::send_empty(&arguments.host, &api_change!(REBUILD_PROJECTIONS))?;
     // The channel carries nothing. Its receiver serves as a timer, since the project's lints forbid
     // sleeping.
     let (_sender, pause) = std::sync::mpsc::channel::<()>();
@@ -121,7 +121,7 @@ fn require_equal_rebuild(items: &[Received<Projection>]) -> Result<(), Failure> 
 }
 
 fn fetch_projections(host: &Host) -> Result<Vec<Received<Projection>>, Failure> {
-    Ok(requests::get::<List<_>>(host, "/projections")?.items)
+    Ok(requests::get::<List<_>>(host, &api_path!(LIST_PROJECTIONS))?.items)
 }
 
 fn row(item: &Projection) -> [String; 6] {

@@ -10,6 +10,7 @@ use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
+use crate::client::ChangeRequest;
 use crate::{Answer, Failure, Host, output, print};
 
 /// Whether the command was given `--confirm`.
@@ -58,7 +59,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Received<T> {
 }
 
 pub fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
-    parse_response(block_on(host.client()?.ask("GET", path, None))?)
+    parse_response(block_on(host.client()?.get(path))?)
 }
 
 /// Records that `--confirm` was given, so that changes go through even if the host warns that they
@@ -70,39 +71,33 @@ pub fn set_confirmed() {
 /// Sends a change. If the host refuses it as harmful and `--confirm` was given, it is sent again
 /// with the confirmation. That way only routes that know the parameter get it.
 fn send_with_confirmation(
-    path: &str,
-    send_to: impl Fn(&str) -> Result<Answer, Failure>,
+    request: &ChangeRequest,
+    send_to: impl Fn(&ChangeRequest) -> Result<Answer, Failure>,
 ) -> Result<Answer, Failure> {
-    let answer = send_to(path)?;
+    let answer = send_to(request)?;
     if !IS_CONFIRMED.load(Ordering::Relaxed) || answer.body.get("harm").is_none() {
         return Ok(answer);
     }
-    let separator = if path.contains('?') { '&' } else { '?' };
-    send_to(&format!("{path}{separator}confirm=true"))
+    send_to(&request.clone().with_query("confirm=true"))
 }
 
 /// Sends a change. Its answer becomes a part of the command's result; with `IgnoredAny` as `T` it
 /// is not read.
 pub fn send<T: DeserializeOwned>(
     host: &Host,
-    method: &str,
-    path: &str,
+    request: &ChangeRequest,
     body: &impl Serialize,
 ) -> Result<T, Failure> {
     let body = to_json_body(body)?;
-    parse_and_record_response(send_with_confirmation(path, |path| {
-        block_on(host.client()?.ask(method, path, Some(&body)))
+    parse_and_record_response(send_with_confirmation(request, |request| {
+        block_on(host.client()?.send(request, Some(&body)))
     })?)
 }
 
 /// Sends a change without a body.
-pub fn send_empty<T: DeserializeOwned>(
-    host: &Host,
-    method: &str,
-    path: &str,
-) -> Result<T, Failure> {
-    parse_and_record_response(send_with_confirmation(path, |path| {
-        block_on(host.client()?.ask(method, path, None))
+pub fn send_empty<T: DeserializeOwned>(host: &Host, request: &ChangeRequest) -> Result<T, Failure> {
+    parse_and_record_response(send_with_confirmation(request, |request| {
+        block_on(host.client()?.send(request, None))
     })?)
 }
 
@@ -112,21 +107,17 @@ pub fn send_empty<T: DeserializeOwned>(
 pub fn read_modify_write<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
     host: &Host,
     read_path: &str,
-    method: &str,
-    path: &str,
+    request: &ChangeRequest,
     edit: impl Fn(Shown) -> Result<Body, Failure>,
 ) -> Result<Written, Failure> {
     let mut round = 1;
     loop {
-        let current = block_on(host.client()?.ask("GET", read_path, None))?;
+        let current = block_on(host.client()?.get(read_path))?;
         let tag = current.tag;
         let body = to_json_body(&edit(parse_response(current)?)?)?;
         let version = tag.context("the host's answer has no ETag")?;
-        let answer = send_with_confirmation(path, |path| {
-            block_on(
-                host.client()?
-                    .send_if_unchanged(method, path, &body, version),
-            )
+        let answer = send_with_confirmation(request, |request| {
+            block_on(host.client()?.send_if_unchanged(request, &body, version))
         })?;
         if answer.status != 412 || round == api_types::MAX_CHANGE_ROUNDS {
             return parse_and_record_response(answer);

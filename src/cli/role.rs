@@ -5,7 +5,7 @@ use api_types::access::{PostRole, Privilege, Role, Written};
 use clap::{Args, Subcommand};
 
 use super::access::privileges;
-use super::client::{parse_non_empty, percent_encoded};
+use super::client::parse_non_empty;
 use super::requests::Received;
 use super::table::{Table, joined};
 use super::{Failure, Format, Host, output, requests};
@@ -82,15 +82,15 @@ pub struct Named {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::List { format, host } => {
-            TABLE.print(&requests::get::<List<_>>(host, "/roles")?.items, *format)
-        }
+        Command::List { format, host } => TABLE.print(
+            &requests::get::<List<_>>(host, &api_path!(LIST_ROLES))?.items,
+            *format,
+        ),
         Command::Show {
             role: Named { name, host },
             format,
         } => {
-            let role: Received<Role> =
-                requests::get(host, &format!("/roles/{}", percent_encoded(name)))?;
+            let role: Received<Role> = requests::get(host, &api_path!(SHOW_ROLE, name))?;
             match format {
                 Format::Json => output::print_document(&role),
                 Format::Text => {
@@ -112,15 +112,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 privileges: privileges.iter().cloned().map(Privilege).collect(),
                 needs_second_factor: *require_second_factor,
             };
-            requests::send::<Written>(host, "POST", "/roles", &body)?;
+            requests::send::<Written>(host, &api_change!(ADD_ROLE), &body)?;
             println!("added role {name}");
         }
         Command::Remove(Named { name, host }) => {
-            requests::send_empty::<Written>(
-                host,
-                "DELETE",
-                &format!("/roles/{}", percent_encoded(name)),
-            )?;
+            requests::send_empty::<Written>(host, &api_change!(REMOVE_ROLE, name))?;
             println!("removed role {name}");
         }
     }

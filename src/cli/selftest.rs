@@ -7,7 +7,7 @@ use api_types::cluster::Cluster;
 use api_types::protection::{PostSelfTest, Protection, SelfTest, TestOutcome, TestedSystem};
 use clap::Args;
 use log_format::time::Timestamp;
-use projections::read::moment;
+use projections::common::moment;
 
 use super::requests::{self, Received};
 use super::{Client, Failure, Format, Host, block_on, body_or_failure, output};
@@ -57,20 +57,23 @@ async fn run_test(client: &Client, host: Option<&str>) -> Result<Received<SelfTe
         None => None,
         Some(id_or_name) => Some(find_host_id(
             id_or_name,
-            &requests::parse_response(client.ask("GET", "/cluster", None).await?)?,
+            &requests::parse_response(client.get(&api_path!(SHOW_CLUSTER)).await?)?,
         )?),
     };
     let body = requests::to_json_body(&PostSelfTest { host: host.clone() })?;
-    body_or_failure(client.ask("POST", "/selftest", Some(&body)).await?)?;
+    body_or_failure(
+        client
+            .send(&api_change!(START_SELF_TEST), Some(&body))
+            .await?,
+    )?;
     let path = host.map_or_else(
-        || "/selftest".to_owned(),
-        |host| format!("/selftest?host={host}"),
+        || api_path!(SHOW_SELF_TEST),
+        |host| format!("{}?host={host}", api_path!(SHOW_SELF_TEST)),
     );
     let mut ticker = tokio::time::interval(POLL_EVERY);
     for _ in 0..MAX_POLLS {
         ticker.tick().await;
-        let test: Received<SelfTest> =
-            requests::parse_response(client.ask("GET", &path, None).await?)?;
+        let test: Received<SelfTest> = requests::parse_response(client.get(&path).await?)?;
         if !test.running {
             return Ok(test);
         }

@@ -9,14 +9,13 @@ use api_types::protection::{
 };
 use clap::{Args, Subcommand};
 use log_format::event::{Rule, RuleMode};
-use projections::decide::Preset;
+use projections::cluster::Preset;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::requests::Received;
 use super::{Failure, Format, Host, endpoints, output, requests};
-
-const PATH: &str = "/settings/firewall";
+use crate::client::ChangeRequest;
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -179,7 +178,8 @@ fn confirm_countries(host: &Host) -> Result<(), Failure> {
         println!("no change is on trial");
         return Ok(());
     }
-    let answer: SettingsChanged = requests::send_empty(host, "POST", "/settings/firewall/confirm")?;
+    let answer: SettingsChanged =
+        requests::send_empty(host, &api_change!(CONFIRM_FIREWALL_SETTINGS))?;
     output::set_result_member("confirmed", &true);
     println!("the countries are confirmed (version {})", answer.version);
     Ok(())
@@ -201,8 +201,12 @@ fn apply_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
             preset: preset.name().into(),
         })
     };
-    let answer: SettingsChanged =
-        requests::read_modify_write(host, PATH, "PUT", "/settings/firewall/preset", draft)?;
+    let answer: SettingsChanged = requests::read_modify_write(
+        host,
+        &api_path!(SHOW_FIREWALL_SETTINGS),
+        &api_change!(CHANGE_FIREWALL_PRESET),
+        draft,
+    )?;
     println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }
@@ -224,11 +228,11 @@ fn configure_webhook(
             webhook_form: Some(form.as_str().into()),
             ..PutNotifications::default()
         };
-        requests::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
+        requests::send::<IgnoredAny>(host, &api_change!(CHANGE_NOTIFICATIONS), &body)?;
         println!("webhook form: {form}");
     }
     if *test {
-        super::mail::print_delivery_test(&requests::send_empty(host, "POST", "/webhook/test")?)
+        super::mail::print_delivery_test(&requests::send_empty(host, &api_change!(TEST_WEBHOOK))?)
     } else {
         Ok(())
     }
@@ -237,7 +241,8 @@ fn configure_webhook(
 fn set_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let new_url = if url == "off" { "" } else { url };
     let shortened_url =
-        projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
+        projections::common::url::shortened(&log_format::event::Text::new(url.as_bytes()))
+            .visible();
     change(
         host,
         |patch| patch.webhook = Some(new_url.to_owned()),
@@ -264,7 +269,8 @@ fn change(
 ) -> Result<(), Failure> {
     let mut patch = FirewallSettingsPatch::default();
     edit(&mut patch);
-    let answer: SettingsChanged = requests::send(host, "PATCH", PATH, &patch)?;
+    let answer: SettingsChanged =
+        requests::send(host, &api_change!(PATCH_FIREWALL_SETTINGS), &patch)?;
     println!("{result} (version {})", answer.version);
     Ok(())
 }
@@ -277,16 +283,9 @@ fn geo(
         host,
     }: &ToGeo,
 ) -> Result<(), Failure> {
-    set_countries(
-        host,
-        if *confirm {
-            "/settings/firewall?confirm=true"
-        } else {
-            PATH
-        },
-        policy,
-        countries,
-    )
+    let query = if *confirm { "confirm=true" } else { "" };
+    let request = api_change!(PATCH_FIREWALL_SETTINGS).with_query(query);
+    set_countries(host, &request, policy, countries)
 }
 
 /// The result of a change of countries: that member of the settings, as the host has sent it.
@@ -297,7 +296,7 @@ struct Countries {
 
 fn set_countries(
     host: &Host,
-    path: &str,
+    request: &ChangeRequest,
     policy: &str,
     countries: &[String],
 ) -> Result<(), Failure> {
@@ -305,8 +304,8 @@ fn set_countries(
         geo: Some(geo_patch(policy, countries)?),
         ..FirewallSettingsPatch::default()
     };
-    requests::send::<IgnoredAny>(host, "PATCH", path, &patch)?;
-    let current: Countries = requests::get(host, PATH)?;
+    requests::send::<IgnoredAny>(host, request, &patch)?;
+    let current: Countries = requests::get(host, &api_path!(SHOW_FIREWALL_SETTINGS))?;
     output::merge_into_result(&current);
     println!("geo: {}", format_country_policy(&current.geo));
     Ok(())
@@ -327,12 +326,13 @@ fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
             "{policy} needs countries, as in `palisade settings geo {policy} PL DE`"
         ))),
         (policy, countries) => {
-            let code = |country: &String| match projections::parse_country(&country.to_uppercase())
-            {
+            let code = |country: &String| match projections::common::parse_country(
+                &country.to_uppercase(),
+            ) {
                 Some(code) => Ok(code.to_string()),
-                None => Err(Failure::Usage(projections::invalid_country_message(
-                    country,
-                ))),
+                None => Err(Failure::Usage(
+                    projections::common::invalid_country_message(country),
+                )),
             };
             let countries = countries
                 .iter()
@@ -364,7 +364,8 @@ pub(crate) fn format_country_policy(geo: &GeoProtection) -> String {
 }
 
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
-    let settings: Received<FirewallSettings> = requests::get(host, PATH)?;
+    let settings: Received<FirewallSettings> =
+        requests::get(host, &api_path!(SHOW_FIREWALL_SETTINGS))?;
     match format {
         Format::Json => output::print_document(&settings),
         Format::Text => {
@@ -445,7 +446,7 @@ fn format_port_range(Ports { first, last }: &Ports) -> String {
 }
 
 fn fetch_settings(host: &Host) -> Result<FirewallSettings, Failure> {
-    requests::get(host, PATH)
+    requests::get(host, &api_path!(SHOW_FIREWALL_SETTINGS))
 }
 
 fn parse_preset(text: &str) -> Result<Preset, String> {

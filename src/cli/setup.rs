@@ -192,7 +192,7 @@ fn set_up_witness(
 }
 
 fn is_witness(host: &Host) -> Result<bool, Failure> {
-    Ok(requests::get::<Cluster>(host, "/cluster")?
+    Ok(requests::get::<Cluster>(host, &api_path!(SHOW_CLUSTER))?
         .hosts
         .iter()
         .any(|row| row.this && row.witness))
@@ -346,7 +346,7 @@ fn start_service_and_wait(
         outcome.record_change(format!("started {} as host {}", config.name, config.host));
     }
     let has_caught_up = || {
-        let answer = requests::block_on(host.client()?.ask("GET", "/cluster", None))?;
+        let answer = requests::block_on(host.client()?.get(&api_path!(SHOW_CLUSTER)))?;
         let is_current = answer.behind.is_none()
             && requests::parse_response::<Cluster>(answer)?
                 .leader

@@ -108,7 +108,7 @@ pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
 fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, Failure> {
     requests::parse_response(Answer {
         behind: None,
-        ..block_on(client.ask("GET", path, None))?
+        ..block_on(client.get(path))?
     })
 }
 
@@ -129,20 +129,23 @@ fn fetch_if_text_output<T>(
 
 impl StatusResponses {
     fn fetch(host: &Host) -> Result<Self, Failure> {
-        let cluster = requests::get(host, "/cluster")?;
+        let cluster = requests::get(host, &api_path!(SHOW_CLUSTER))?;
         let client = &host.client()?;
         Ok(Self {
             cluster,
-            summary: get(client, "/summary")?,
-            settings: get(client, "/settings/firewall")?,
-            feeds: fetch_if_text_output(|| items(client, "/feeds"))?.unwrap_or_default(),
+            summary: get(client, &api_path!(SHOW_SUMMARY))?,
+            settings: get(client, &api_path!(SHOW_FIREWALL_SETTINGS))?,
+            feeds: fetch_if_text_output(|| items(client, &api_path!(LIST_FEEDS)))?
+                .unwrap_or_default(),
             servers: fetch_if_text_output(|| {
-                collect_pages(|page| get(client, &format!("/vps?{page}")))
+                collect_pages(|page| get(client, &format!("{}?{page}", api_path!(LIST_SERVERS))))
             })?,
-            jobs: fetch_if_text_output(|| items(client, "/schedules"))?,
-            storage: fetch_if_text_output(|| items(client, "/storage"))?,
-            alerts: collect_pages(|page| get(client, &format!("/alerts?{page}")))?,
-            overview: fetch_if_text_output(|| get(client, "/overview"))?,
+            jobs: fetch_if_text_output(|| items(client, &api_path!(LIST_SCHEDULES)))?,
+            storage: fetch_if_text_output(|| items(client, &api_path!(LIST_STORAGE)))?,
+            alerts: collect_pages(|page| {
+                get(client, &format!("{}?{page}", api_path!(LIST_ALERTS)))
+            })?,
+            overview: fetch_if_text_output(|| get(client, &api_path!(GET_OVERVIEW)))?,
         })
     }
 

@@ -7,13 +7,11 @@ use clap::{Args, Subcommand};
 use log_format::event::{ApiTokenId, Privilege};
 
 use super::address::seconds;
-use super::client::{parse_non_empty, percent_encoded};
+use super::client::parse_non_empty;
 use super::print::{self, escape_for_terminal, format_time_or_never};
 use super::table::{Table, all_pages, joined};
 use super::{Failure, Format, Host, requests};
-
-const OWN_TOKENS_PATH: &str = "/me/tokens";
-const ALL_TOKENS_PATH: &str = "/tokens";
+use crate::client::ChangeRequest;
 
 const TABLE: Table<ApiToken, 7> = Table {
     headings: [
@@ -110,9 +108,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             host,
         } => {
             let path = if *all || (user.is_none() && caller_email(host)?.is_none()) {
-                ALL_TOKENS_PATH.to_owned()
+                api_path!(LIST_TOKENS)
             } else {
-                Owner::find(host, user.as_deref())?.tokens_path
+                Owner::find(host, user.as_deref())?.tokens_path()
             };
             TABLE.print(&all_pages(host, &path, "")?, *format);
         }
@@ -120,12 +118,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             id: Some(id), host, ..
         } => {
             let id = parse_token_id(id)?;
-            let tokens = if requests::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) {
-                ALL_TOKENS_PATH
-            } else {
-                OWN_TOKENS_PATH
-            };
-            requests::send_empty::<Written>(host, "DELETE", &format!("{tokens}/{id}"))?;
+            let request =
+                if requests::get::<Me>(host, &api_path!(SHOW_ME))?.has(Privilege::TokenAdmin) {
+                    api_change!(REVOKE_ANY_TOKEN, id)
+                } else {
+                    api_change!(REVOKE_OWN_TOKEN, id)
+                };
+            requests::send_empty::<Written>(host, &request)?;
             println!("revoked token {id}");
         }
         Command::Remove {
@@ -134,12 +133,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             user,
             host,
         } => {
-            let Owner {
-                email,
-                tokens_path: tokens,
-            } = Owner::find(host, user.as_deref())?;
-            requests::send_empty::<Written>(host, "DELETE", &tokens)?;
-            println!("revoked all tokens of {}", escape_for_terminal(&email));
+            let owner = Owner::find(host, user.as_deref())?;
+            requests::send_empty::<Written>(host, &owner.revocation())?;
+            println!(
+                "revoked all tokens of {}",
+                escape_for_terminal(&owner.email)
+            );
         }
         Command::Scan(arguments) => scan::run(arguments)?,
     }
@@ -167,12 +166,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         token,
         shown: details,
         ..
-    } = requests::send(
-        host,
-        "POST",
-        &Owner::find(host, user.as_deref())?.tokens_path,
-        &body,
-    )?;
+    } = requests::send(host, &Owner::find(host, user.as_deref())?.creation(), &body)?;
     let [id, _, user, rights, _, expires, _] = row(&details).map(|cell| escape_for_terminal(&cell));
     eprintln!(
         "created token {id} of {user} (rights: {rights}; expires: {expires}); it is shown only now"
@@ -199,8 +193,8 @@ pub(crate) fn parse_token_id(text: &str) -> Result<ApiTokenId, Failure> {
 /// The user whose tokens a command means.
 struct Owner {
     email: String,
-    /// The path of the tokens in the API.
-    tokens_path: String,
+    /// Whether this is the caller, whose tokens have routes of their own.
+    is_caller: bool,
 }
 
 impl Owner {
@@ -210,28 +204,44 @@ impl Owner {
             Some(email) => email.to_lowercase(),
             None => only_administrator(host)?,
         };
-        let is_own = caller.as_ref() == Some(&email);
-        let tokens = if is_own {
-            OWN_TOKENS_PATH.to_owned()
+        let is_caller = caller.as_ref() == Some(&email);
+        Ok(Self { email, is_caller })
+    }
+
+    fn tokens_path(&self) -> String {
+        if self.is_caller {
+            api_path!(LIST_OWN_TOKENS)
         } else {
-            format!("/users/{}/tokens", percent_encoded(&email))
-        };
-        Ok(Self {
-            email,
-            tokens_path: tokens,
-        })
+            api_path!(LIST_USER_TOKENS, self.email)
+        }
+    }
+
+    fn creation(&self) -> ChangeRequest {
+        if self.is_caller {
+            api_change!(CREATE_OWN_TOKEN)
+        } else {
+            api_change!(CREATE_USER_TOKEN, self.email)
+        }
+    }
+
+    fn revocation(&self) -> ChangeRequest {
+        if self.is_caller {
+            api_change!(REVOKE_OWN_TOKENS)
+        } else {
+            api_change!(REVOKE_USER_TOKENS, self.email)
+        }
     }
 }
 
 /// The caller's e-mail address; `None` for a host's local administrator, who has no user account.
 fn caller_email(host: &Host) -> Result<Option<String>, Failure> {
-    Ok(requests::get::<Me>(host, "/me")?
+    Ok(requests::get::<Me>(host, &api_path!(SHOW_ME))?
         .user
         .map(|user| user.email))
 }
 
 fn only_administrator(host: &Host) -> Result<String, Failure> {
-    let mut users: Vec<User> = all_pages(host, "/users", "&role=administrator")?;
+    let mut users: Vec<User> = all_pages(host, &api_path!(LIST_USERS), "&role=administrator")?;
     users.retain(|user| user.status == UserStatus::Active);
     let advice = match users.as_slice() {
         [only] => return Ok(only.email.clone()),

@@ -56,12 +56,12 @@ impl By {
     }
 
     fn path(self) -> String {
-        let section = if matches!(self, Self::Sources) {
-            "attacks"
-        } else {
-            "stats"
-        };
-        format!("/{section}/{}", self.name())
+        match self {
+            Self::Sources => api_path!(LIST_ATTACK_SOURCES),
+            Self::Endpoints => api_path!(COUNT_ENDPOINTS),
+            Self::Customers => api_path!(COUNT_CUSTOMERS),
+            Self::Countries => api_path!(COUNT_COUNTRIES),
+        }
     }
 }
 
@@ -131,8 +131,12 @@ pub fn run(
 ) -> Result<(), Failure> {
     let parameters = search.parameters()?;
     if *format == Format::Text {
-        let total =
-            for_each_item::<IgnoredAny>(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;
+        let total = for_each_item::<IgnoredAny>(
+            host,
+            &format!("{}?{parameters}", api_path!(LIST_ATTACKS)),
+            Some(1),
+            |_| {},
+        )?;
         if total == 0 {
             println!("no attack {}", search.describe());
             return Ok(());

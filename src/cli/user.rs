@@ -9,7 +9,7 @@ use clap::Subcommand;
 use log_format::event::Privilege;
 use log_format::ids::CredentialId;
 use log_format::time::Timestamp;
-use projections::read::moment;
+use projections::common::moment;
 
 use super::print;
 use super::requests::Received;
@@ -49,11 +49,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Account(command) => accounts::run(command)?,
         Command::OneTimePassword(host) => {
             let OneTimePassword { password } =
-                requests::send_empty(host, "POST", "/one-time-passwords")?;
+                requests::send_empty(host, &api_change!(ISSUE_PASSWORD))?;
             print::secret(format_args!("{password}"));
         }
         Command::Sessions { format, host } => {
-            print(&requests::get(host, "/sessions")?, *format);
+            print(&requests::get(host, &api_path!(LIST_SESSIONS))?, *format);
             if let Some(cluster) = &fetch_cluster_if_allowed(host) {
                 warn_of_unreachable_hosts(cluster);
             }
@@ -63,9 +63,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             all: _,
             host,
         } => {
-            let path =
-                session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
-            let SessionsEnded { ended } = requests::send_empty(host, "DELETE", &path)?;
+            let request = match session {
+                Some(id) => api_change!(END_SESSION, id),
+                None => api_change!(END_OTHER_SESSIONS),
+            };
+            let SessionsEnded { ended } = requests::send_empty(host, &request)?;
             println!("sessions ended: {ended}");
             if let Some(cluster) = &fetch_cluster_if_allowed(host) {
                 warn_of_unreachable_hosts(cluster);
@@ -79,8 +81,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 fn fetch_cluster_if_allowed(host: &Host) -> Option<Cluster> {
     // Check the privilege first, since a refused read would be in the audit log.
     let may_read_hosts =
-        requests::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
-    may_read_hosts.then(|| requests::get(host, "/cluster").ok())?
+        requests::get::<Me>(host, &api_path!(SHOW_ME)).is_ok_and(|me| me.has(Privilege::HostRead));
+    may_read_hosts.then(|| requests::get(host, &api_path!(SHOW_CLUSTER)).ok())?
 }
 
 /// Warns if the log may lack sessions of other hosts.

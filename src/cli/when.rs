@@ -5,8 +5,8 @@ use std::time::Duration;
 use actuators::system::now;
 use clap::Args;
 use log_format::time::Timestamp;
-use projections::read::moment;
-use projections::times::{self, DAY, NotATime, Span};
+use projections::common::times::{DAY, NotATime, Span};
+use projections::common::{moment, times};
 
 use super::Failure;
 use super::address::seconds;

@@ -74,12 +74,12 @@ fn show_or_set_retention(Retention { days, host }: &Retention) -> Result<(), Fai
     if let Some(Days(days)) = days {
         requests::send::<Written>(
             host,
-            "PUT",
-            "/audit/retention",
+            &api_change!(SET_AUDIT_RETENTION),
             &PutAuditRetention { days: *days },
         )?;
     }
-    let retention: Received<AuditRetention> = requests::get(host, "/audit/retention")?;
+    let retention: Received<AuditRetention> =
+        requests::get(host, &api_path!(SHOW_AUDIT_RETENTION))?;
     output::merge_into_result(&retention);
     match retention.days {
         Some(days) => {
@@ -94,9 +94,9 @@ fn show_or_set_retention(Retention { days, host }: &Retention) -> Result<(), Fai
 
 fn expire_old(ExpireOld { for_good, host }: &ExpireOld) -> Result<(), Failure> {
     if *for_good {
-        requests::send_empty::<Written>(host, "DELETE", "/audit/old-events")?;
+        requests::send_empty::<Written>(host, &api_change!(EXPIRE_OLD_EVENTS))?;
     }
-    let old: Received<OldEvents> = requests::get(host, "/audit/old-events")?;
+    let old: Received<OldEvents> = requests::get(host, &api_path!(SHOW_OLD_EVENTS))?;
     output::merge_into_result(&old);
     match old.expire {
         true => println!(

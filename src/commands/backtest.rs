@@ -22,8 +22,9 @@ use log_format::envelope::Envelope;
 use log_format::event::{Event, Rule, RuleMode, SettingsEvent, Text};
 use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
-use projections::backtest::{Backtest, Penalties};
-use projections::decide::{Model, Settings};
+use projections::cluster::Settings;
+use projections::model::Model;
+use projections::model::backtest::{Backtest, Penalties};
 
 use super::log::{Until, parse_since};
 use super::policy::PolicyOverrides;
@@ -74,19 +75,18 @@ fn backtest_on_host(
     overrides: &PolicyOverrides,
 ) -> Result<Received<Backtested>, Failure> {
     let host = &arguments.host;
-    let current: FirewallSettings = requests::get(host, "/settings/firewall")?;
+    let current: FirewallSettings = requests::get(host, &api_path!(SHOW_FIREWALL_SETTINGS))?;
     let body = preview_request(
         &overrides.apply_to(&blocking_settings(&current), Timestamp::default())?,
         &current,
     );
     let since = arguments
         .since
-        .map(|since| format!("?since={since}"))
+        .map(|since| format!("since={since}"))
         .unwrap_or_default();
     requests::send(
         host,
-        "POST",
-        &format!("/settings/firewall/preview{since}"),
+        &api_change!(PREVIEW_SETTINGS).with_query(&since),
         &body,
     )
 }

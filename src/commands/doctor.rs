@@ -146,13 +146,13 @@ fn preview_firewall(config: &Config) -> anyhow::Result<Preview> {
 
 /// The cluster's hosts as this one sees them; `None` if it does not run.
 fn fetch_hosts(config: &Config) -> Option<Vec<Host>> {
-    requests::parse_response::<Cluster>(get(config, "/cluster")?)
+    requests::parse_response::<Cluster>(get(config, &api_path!(SHOW_CLUSTER))?)
         .ok()
         .map(|cluster| cluster.hosts)
 }
 
 fn get(config: &Config, path: &str) -> Option<Answer> {
-    block_on(Client::new(config).ok()?.ask("GET", path, None)).ok()
+    block_on(Client::new(config).ok()?.get(path)).ok()
 }
 
 /// Fetches an answer from the running host, without warning that the host is behind, since `hosts`
@@ -167,7 +167,7 @@ fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
 
 /// The open alerts about hosts that answer, but cannot serve or fence their servers.
 fn host_fault_findings(config: &Config) -> Vec<Finding> {
-    let open_alerts = read::<List<ClusterAlert>>(config, "/alerts")
+    let open_alerts = read::<List<ClusterAlert>>(config, &api_path!(LIST_ALERTS))
         .map(|list| list.items)
         .unwrap_or_default();
     let finding = |alert: &ClusterAlert| {
@@ -245,7 +245,7 @@ fn console_finding() -> Finding {
 
 /// A finding if the running host's cluster has no webhook.
 fn webhook_finding(config: &Config) -> Option<Finding> {
-    let is_off = read::<FirewallSettings>(config, "/settings/firewall")?
+    let is_off = read::<FirewallSettings>(config, &api_path!(SHOW_FIREWALL_SETTINGS))?
         .webhook
         .is_empty();
     let detail = "incidents are not posted: the setting webhook has no URL".to_owned();
@@ -258,9 +258,10 @@ fn webhook_finding(config: &Config) -> Option<Finding> {
 
 /// Whether the running host's cluster has a mail server that takes its mail.
 fn mail_finding(config: &Config) -> Option<Finding> {
-    let OutboxQueue { failed, error, .. } = read::<Outbox>(config, "/outbox?per=1")?.mail;
+    let OutboxQueue { failed, error, .. } =
+        read::<Outbox>(config, &format!("{}?per=1", api_path!(LIST_OUTBOX)))?.mail;
     let (health, detail) = match error {
-        _ if read::<MailSettings>(config, "/mail/server")?
+        _ if read::<MailSettings>(config, &api_path!(SHOW_MAIL_SERVER))?
             .server
             .is_none() =>
         {
@@ -306,7 +307,8 @@ fn secrets_finding(config: &Config) -> Finding {
 
 /// Why the running host lacks keys of secrets, or cannot delete them.
 fn keys_finding(config: &Config) -> Option<Finding> {
-    let background_tasks: List<BackgroundTaskStatus> = read(config, "/tasks")?;
+    let background_tasks: List<BackgroundTaskStatus> =
+        read(config, &api_path!(LIST_BACKGROUND_TASKS))?;
     let task = background_tasks
         .items
         .into_iter()

@@ -9,6 +9,7 @@ use api_types::cluster::HostName;
 use api_types::protection::{Allowance, Attack, Block, Explanation, ListingFeed, Note, Standing};
 use clap::Args;
 use cli::address::address;
+use cli::client::Unencoded;
 use cli::compute::customer_protection::CustomerScope;
 use cli::requests::Received;
 use cli::{Failure, Format, Host, output, requests};
@@ -70,7 +71,12 @@ fn from_host(
     let query: Vec<String> = query.into_iter().flatten().collect();
     requests::get(
         host,
-        format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'),
+        format!(
+            "{}?{}",
+            api_path!(EXPLAIN_ADDRESS, Unencoded(address)),
+            query.join("&")
+        )
+        .trim_end_matches('?'),
     )
 }
 

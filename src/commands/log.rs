@@ -21,8 +21,9 @@ use log_format::verify::{self, LogView, Report};
 use log_format::wal::LogEntry;
 use node::witness;
 use palisade::audit::{self, ExportOptions};
-use projections::read::{EntryFilter, ReadModels};
-use projections::subjects::WantedSubject;
+use projections::audit::EntryFilter;
+use projections::audit::subjects::WantedSubject;
+use projections::model::ReadModels;
 use serde::Serialize;
 
 #[derive(Subcommand)]

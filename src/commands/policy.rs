@@ -11,7 +11,7 @@ use config::PortText;
 use ipnet::IpNet;
 use log_format::event::{PortRange, Rule, RuleMode, SettingChange, Text};
 use log_format::time::Timestamp;
-use projections::decide::{self, Settings};
+use projections::cluster::Settings;
 use sensors::{Limit, Mode, Policy, Rate};
 use serde::Deserialize;
 
@@ -130,8 +130,10 @@ impl PolicyOverrides {
     pub(super) fn apply_to(&self, settings: &Settings, at: Timestamp) -> Result<Settings, Failure> {
         let preset = match self.file.preset {
             None => Vec::new(),
-            Some(Preset::Standard) => decide::Preset::Standard.changes(settings),
-            Some(Preset::SipprotCompat) => decide::Preset::SipprotCompat.changes(settings),
+            Some(Preset::Standard) => projections::cluster::Preset::Standard.changes(settings),
+            Some(Preset::SipprotCompat) => {
+                projections::cluster::Preset::SipprotCompat.changes(settings)
+            }
         };
         let PolicyFile {
             bad_registrations_per_minute,

@@ -12,7 +12,7 @@ use clap::Args;
 use cli::{Failure, output};
 use palisade::recover::state_file::MAX_STATE_BYTES;
 use palisade::recover::{self, AcceptedTailLoss, Forced, Others, RecoverError, Refusal, Restored};
-use projections::plan::state::NOT_IN_STATE_BACKUP;
+use projections::model::backup::NOT_IN_STATE_BACKUP;
 use serde::Serialize;
 
 /// The flags are the order: the command asks no question.

@@ -13,7 +13,7 @@ use log_format::state::Header;
 use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
 use node::state;
-use projections::read::ReadModels;
+use projections::model::ReadModels;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

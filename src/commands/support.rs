@@ -25,7 +25,7 @@ use cli::{Failure, address, output};
 use log_format::ids::CommandId;
 use log_format::time::Timestamp;
 use palisade::support::{Note, Step};
-use projections::read::moment;
+use projections::common::moment;
 use serde::{Deserialize, Serialize};
 
 const PORT: u16 = 2_244;

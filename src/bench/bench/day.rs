@@ -14,11 +14,12 @@ use log_format::event::{
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
-use projections::decide::chapters::{ChapterLimits, LogStats};
-use projections::decide::{
-    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, DefaultsChange, HOUSEKEEPING,
-    Model, NewServer, Report, RoutineResult, decide,
-};
+use projections::access::{Caller, HOUSEKEEPING};
+use projections::cluster::chapters::{ChapterLimits, LogStats};
+use projections::copies::DefaultsChange;
+use projections::inventory::{Report, RoutineResult};
+use projections::model::{Command, CommandBody, Compute, ComputeCommand, Decision, Model, decide};
+use projections::servers::NewServer;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -268,6 +269,7 @@ impl Cluster {
         let place = PoolRef {
             host: self
                 .state()
+                .inventory()
                 .engine_hosts()
                 .next()
                 .context("no host has a pool")?,
@@ -314,6 +316,7 @@ impl Cluster {
         }
         for (server, generation, host) in Vec::from_iter(
             self.state()
+                .inventory()
                 .servers()
                 .map(|server| (server.id, server.generation, server.place.host)),
         ) {
@@ -335,12 +338,10 @@ impl Cluster {
 
     /// One round of an ordinary day.
     fn simulate_round(&mut self, round: u32) -> anyhow::Result<()> {
-        if self.model.due_cut(
-            self.now,
-            &ChapterLimits::default(),
-            &LogStats::default(),
-        )
-        .is_some()
+        if self
+            .model
+            .due_cut(self.now, &ChapterLimits::default(), &LogStats::default())
+            .is_some()
         {
             self.cut_chapter()?;
         }
@@ -371,10 +372,10 @@ impl Cluster {
             let entries_before = self.log.len();
             while self.report(FIRST_HOST, Report::Due)? {}
             self.do_tasks()?;
-            for host in Vec::from_iter(self.state().engine_hosts()) {
+            for host in Vec::from_iter(self.state().inventory().engine_hosts()) {
                 self.do_routines(host)?;
             }
-            for host in Vec::from_iter(self.state().engine_hosts()) {
+            for host in Vec::from_iter(self.state().inventory().engine_hosts()) {
                 self.clean(host)?;
             }
             if self.log.len() == entries_before {
@@ -386,6 +387,7 @@ impl Cluster {
     fn do_tasks(&mut self) -> anyhow::Result<()> {
         let next = |state: &Compute| {
             state
+                .inventory()
                 .open_tasks()
                 .find_map(|task| Some((task.id, task.host(), task.step()?)))
         };
@@ -428,6 +430,7 @@ impl Cluster {
     fn do_routines(&mut self, host: HostId) -> anyhow::Result<()> {
         let routines = Vec::from_iter(
             self.state()
+                .copies()
                 .routines()
                 .filter(|(_, routine)| routine.from.host == host)
                 .map(|(id, routine)| (id, routine.run)),
@@ -460,12 +463,13 @@ impl Cluster {
     fn clean(&mut self, host: HostId) -> anyhow::Result<()> {
         let leftovers = self
             .state()
+            .inventory()
             .leftovers()
             .map(|(leftover, _)| leftover)
             .filter(|leftover| leftover.place.host == host);
         let (spent, others): (Vec<_>, Vec<_>) = leftovers
             .cloned()
-            .partition(|leftover| self.state().is_spent(leftover));
+            .partition(|leftover| self.state().copies().is_spent(leftover));
         for chunk in spent.chunks(REPORTED_AT_ONCE) {
             self.report(host, Report::SpentRemoved(chunk.to_vec()))?;
         }

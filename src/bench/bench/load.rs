@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use api_types::cluster::Cluster;
 use api_types::protection::{PostBatch, PostBlock};
-use cli::client::Stream;
+use cli::client::{ChangeRequest, Stream};
 use cli::{Client, Failure};
 use log_format::codec;
 use log_format::event::{
@@ -84,7 +84,7 @@ async fn measure(client: Client, load: Load) -> Result<(), Failure> {
 }
 
 async fn fetch_role(client: &Client) -> Result<String, Failure> {
-    let answer = client.ask("GET", "/cluster", None).await?;
+    let answer = client.get(&api_path!(SHOW_CLUSTER)).await?;
     let cluster = Cluster::deserialize(&answer.body).unwrap_or_default();
     if cluster.leader.is_none() {
         return Err(Failure::NoLeader);
@@ -148,7 +148,7 @@ async fn run_connection(
     };
     let text = |iteration| {
         build_request(number, iteration, load.events, &note)
-            .map(|(path, body)| client.raw_request_text("POST", path, &body))
+            .map(|(request, body)| client.raw_request_text(&request, &body))
     };
     let requests: Vec<String> = (0..ADDRESSES / load.events)
         .map(text)
@@ -181,7 +181,7 @@ fn build_request(
     iteration: u16,
     events: u16,
     note: &str,
-) -> serde_json::Result<(&'static str, String)> {
+) -> serde_json::Result<(ChangeRequest, String)> {
     let block = |index: u16| {
         let [high, low] = number.to_be_bytes();
         let [_, last] = (iteration * events + index).to_be_bytes();
@@ -194,9 +194,12 @@ fn build_request(
         }
     };
     Ok(match events {
-        1 => ("/blocks", serde_json::to_string(&block(0))?),
+        1 => (
+            api_change!(BLOCK_ADDRESS),
+            serde_json::to_string(&block(0))?,
+        ),
         events => (
-            "/blocks/batch",
+            api_change!(BLOCK_ADDRESSES),
             serde_json::to_string(&PostBatch {
                 items: (0..events).map(block).collect(),
             })?,

@@ -13,10 +13,10 @@ use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{Actor, AttackEvent, AttackObserved, EndpointNamed, Event, Text};
 use log_format::ids::{CommandId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
-use projections::decide::MAX_ENDPOINTS;
-use projections::read::{
-    AttackFilter, AttackLog, AttackOrder, Dimension, KnownNames, Page, ReadModels,
-};
+use projections::common::Page;
+use projections::inventory::MAX_ENDPOINTS;
+use projections::model::ReadModels;
+use projections::protection::{AttackFilter, AttackLog, AttackOrder, Dimension, KnownNames};
 use serde::Serialize;
 
 use super::measurement::{self, Times, micros, processor_time, rounded};

@@ -11,8 +11,8 @@ use log_format::event::{
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
-use projections::decide::{self, Caller, Command, CommandBody, Decision, Model};
-use projections::read::ReadModels;
+use projections::access::Caller;
+use projections::model::{Command, CommandBody, Decision, Model, ReadModels};
 use serde::Serialize;
 
 use super::measurement::{self, median, processor_time, rounded};
@@ -74,7 +74,8 @@ fn generate_log(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
         number += 1;
         let at = Timestamp::from_nanos(u64::from(number) * 1_000_000);
         let command = command(number, at);
-        let decided = decide::decide(&model, &command, at).context("decide an observation")?;
+        let decided =
+            projections::model::decide(&model, &command, at).context("decide an observation")?;
         let Decision::Events(decided) = decided else {
             continue;
         };

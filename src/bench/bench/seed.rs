@@ -18,7 +18,7 @@ use log_format::wal::{
     WalSetup,
 };
 use palisade::runtime::storage::data_dir::DataDirectory;
-use projections::decide::chapters::ChapterLimits;
+use projections::cluster::chapters::ChapterLimits;
 use serde::Serialize;
 
 use super::rows::Rows;

@@ -19,7 +19,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::Role;
 
-use super::{Answer, Client, ClientError, read_answer};
+use super::{Answer, ChangeRequest, Client, ClientError, read_answer};
 
 /// How long an upload waits for `100 Continue`, which a proxy may not pass on.
 const CONTINUE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -59,8 +59,7 @@ impl Client {
     /// is never lost.
     pub async fn upload(
         &self,
-        method: &str,
-        path: &str,
+        change: &ChangeRequest,
         mut parts: mpsc::Receiver<io::Result<Vec<u8>>>,
     ) -> Result<Answer, ClientError> {
         let continue_received = Arc::new(Notify::new());
@@ -74,7 +73,7 @@ impl Client {
             .map(|part| part.map(|bytes| Frame::data(Bytes::from(bytes))))
             .boxed();
         let mut request = self
-            .build_request(method, path, None)?
+            .build_request(change.method, &change.path, None)?
             .map(|_| StreamBody::new(frames));
         request.headers_mut().insert(
             CONTENT_TYPE,

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
+use crate::client::Unencoded;
 use crate::{Failure, Host, output, requests};
 
 #[derive(Subcommand)]
@@ -43,7 +44,7 @@ struct Listed<'a> {
 }
 
 fn list(host: &Host) -> Result<(), Failure> {
-    let cluster: Cluster = requests::get(host, "/cluster")?;
+    let cluster: Cluster = requests::get(host, &api_path!(SHOW_CLUSTER))?;
     let authorities = &cluster.authorities;
     if output::is_json() {
         for authority in authorities {
@@ -75,7 +76,7 @@ fn list(host: &Host) -> Result<(), Failure> {
 }
 
 fn rotate(host: &Host) -> Result<(), Failure> {
-    let Rotated { authority } = requests::send_empty(host, "POST", "/authorities")?;
+    let Rotated { authority } = requests::send_empty(host, &api_change!(ROTATE_AUTHORITY))?;
     println!("authority {authority} signs all new certificates.");
     println!(
         "The hosts renew their certificates within moments; `palisade cluster authority list` shows the progress."
@@ -85,7 +86,7 @@ fn rotate(host: &Host) -> Result<(), Failure> {
 }
 
 fn retire(host: &Host) -> Result<(), Failure> {
-    let Cluster { authorities, .. } = requests::get(host, "/cluster")?;
+    let Cluster { authorities, .. } = requests::get(host, &api_path!(SHOW_CLUSTER))?;
     let (_, older) = authorities
         .split_last()
         .ok_or_else(|| anyhow!("the host has just started; try again"))?;
@@ -94,7 +95,10 @@ fn retire(host: &Host) -> Result<(), Failure> {
         println!("there is only one authority, and none to retire");
     }
     for authority in older {
-        requests::send_empty::<IgnoredAny>(host, "DELETE", &format!("/authorities/{authority}"))?;
+        requests::send_empty::<IgnoredAny>(
+            host,
+            &api_change!(RETIRE_AUTHORITY, Unencoded(authority)),
+        )?;
         output::push("retired", authority);
         println!("authority {authority} is retired: no host trusts it any more");
     }

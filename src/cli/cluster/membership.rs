@@ -21,6 +21,7 @@ use node::wire::{JoinAnswer, JoinDetails};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
+use crate::client::Unencoded;
 use crate::host::DEFAULT_CONFIG_PATH;
 use crate::print::{self, escape_for_terminal, format_time_or_never};
 use crate::setup::Invitation;
@@ -165,7 +166,10 @@ pub(super) fn run_token_command(command: &Token) -> Result<(), Failure> {
         Token::Add(arguments) => issue_token(arguments),
         Token::List(arguments) => list_tokens(arguments),
         Token::Remove(Revoke { id, host }) => {
-            requests::send_empty::<IgnoredAny>(host, "DELETE", &format!("/join-tokens/{id}"))?;
+            requests::send_empty::<IgnoredAny>(
+                host,
+                &api_change!(REVOKE_JOIN_TOKEN, Unencoded(id)),
+            )?;
             println!("token {id} is revoked");
             Ok(())
         }
@@ -207,7 +211,7 @@ pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
 
 fn print_setup_command(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
     let Issue { minutes, host, .. } = arguments;
-    let this_host = requests::get::<Cluster>(host, "/cluster")?
+    let this_host = requests::get::<Cluster>(host, &api_path!(SHOW_CLUSTER))?
         .hosts
         .into_iter()
         .find(|row| row.this);
@@ -288,7 +292,7 @@ fn new_token(
         role,
         seconds: minutes.saturating_mul(60),
     };
-    requests::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
+    requests::send::<IgnoredAny>(host, &api_change!(ISSUE_JOIN_TOKEN), &body)?;
     output::merge_into_result(&Issued {
         token: token.to_string(),
         id: body.id,
@@ -300,7 +304,7 @@ fn new_token(
 /// The key hash of the oldest CA, by which a new host recognises the cluster.
 fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
     if host.is_remote() {
-        let cluster: Cluster = requests::get(host, "/cluster")?;
+        let cluster: Cluster = requests::get(host, &api_path!(SHOW_CLUSTER))?;
         let digits = cluster.authorities.first().map_or("", String::as_str);
         let hash = HEXLOWER
             .decode(digits.as_bytes())
@@ -314,7 +318,7 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
 }
 
 fn list_tokens(arguments: &List) -> Result<(), Failure> {
-    let tokens: api_types::List<_> = requests::get(&arguments.host, "/join-tokens")?;
+    let tokens: api_types::List<_> = requests::get(&arguments.host, &api_path!(LIST_JOIN_TOKENS))?;
     let row = |token: &cluster::JoinToken| {
         [
             token.id.clone(),
@@ -336,8 +340,7 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
     let to = host_id(&arguments.host, &arguments.to)?;
     requests::send::<IgnoredAny>(
         &arguments.host,
-        "POST",
-        "/cluster/transfer",
+        &api_change!(TRANSFER_LEADERSHIP),
         &PostTransfer { to: to.clone() },
     )?;
     println!("host {to} is the leader");
@@ -347,8 +350,11 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
     // This request fails for a caller who may remove hosts but not list their servers.
-    let losses = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers"))
-        .map(|servers| servers.ties);
+    let losses = requests::get::<HostServers>(
+        &arguments.host,
+        &api_path!(GET_HOST_SERVERS, Unencoded(&id)),
+    )
+    .map(|servers| servers.ties);
     let losses = String::from_iter(
         losses
             .iter()
@@ -358,7 +364,7 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     if !arguments.confirm && io::stdin().is_terminal() {
         confirm_removal(&arguments.host, &id, &losses)?;
     }
-    requests::send_empty::<IgnoredAny>(&arguments.host, "DELETE", &format!("/hosts/{id}"))?;
+    requests::send_empty::<IgnoredAny>(&arguments.host, &api_change!(REMOVE_HOST, Unencoded(&id)))?;
     println!("host {id} is removed; its id is never used again");
     if !losses.is_empty() {
         println!("with it the cluster has lost:\n{}", losses.trim_end());
@@ -371,7 +377,7 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
 }
 
 fn confirm_removal(host: &Host, id: &str, losses: &str) -> Result<(), Failure> {
-    let cluster: Cluster = requests::get(host, "/cluster")?;
+    let cluster: Cluster = requests::get(host, &api_path!(SHOW_CLUSTER))?;
     let row = cluster.hosts.iter().find(|row| row.id == id);
     let cells = row.map(|row| [row.name.as_str(), row.role.as_str(), row.status.as_str()]);
     let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(escape_for_terminal);
@@ -415,8 +421,7 @@ fn set_mode(
     let id = host_id(host, id)?;
     requests::send::<IgnoredAny>(
         host,
-        "PUT",
-        &format!("/hosts/{id}/mode"),
+        &api_change!(SET_HOST_MODE, Unencoded(&id)),
         &PutHostMode {
             mode,
             note: note.clone(),
@@ -430,7 +435,7 @@ fn host_id(host: &Host, id_or_name: &str) -> Result<String, Failure> {
     if id_or_name.parse::<u64>().is_ok() {
         return Ok(id_or_name.to_owned());
     }
-    let cluster: Cluster = requests::get(host, "/cluster")?;
+    let cluster: Cluster = requests::get(host, &api_path!(SHOW_CLUSTER))?;
     cluster
         .hosts
         .into_iter()

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use api_types::compute::{EngineKind, PostServerAddress, PutServerAddress, Server};
 use clap::Subcommand;
 
-use super::{NameArguments, display, resource_path, submit, submit_empty};
+use super::{NameArguments, display, submit, submit_empty};
 use crate::Failure;
+use crate::client::Unencoded;
 use crate::print::escape_for_terminal;
 use crate::requests::get;
 
@@ -62,8 +63,10 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     | Command::Set { server, .. }
     | Command::Remove { server, .. }) = command;
     let NameArguments { name, host } = server;
-    let path = resource_path("vps", &server.name);
-    let before: Server = get(host, &format!("{path}?usage=false"))?;
+    let before: Server = get(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, server.name)),
+    )?;
     match command {
         Command::Add {
             network,
@@ -76,7 +79,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
                 address: address.clone(),
                 mac: mac.clone(),
             };
-            submit(host, "POST", &format!("{path}/addresses"), &form)?;
+            submit(host, &api_change!(ADD_SERVER_ADDRESS, server.name), &form)?;
         }
         Command::Set {
             old, new, network, ..
@@ -85,11 +88,16 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
                 network: network.clone(),
                 address: new.clone(),
             };
-            submit(host, "PUT", &format!("{path}/addresses/{old}"), &form)?;
+            submit(
+                host,
+                &api_change!(CHANGE_SERVER_ADDRESS, server.name, Unencoded(old)),
+                &form,
+            )?;
         }
-        Command::Remove { address, .. } => {
-            submit_empty(host, "DELETE", &format!("{path}/addresses/{address}"))?
-        }
+        Command::Remove { address, .. } => submit_empty(
+            host,
+            &api_change!(REMOVE_SERVER_ADDRESS, server.name, Unencoded(address)),
+        )?,
     }
     let (after, is_applied) = display::wait_until_changes_applied(host, name)?;
     let when = if is_applied {

@@ -11,8 +11,8 @@ use serde::Serialize;
 
 use super::storage::ensure_engine_service_runs;
 use super::tasks::wait_until_task_ends;
-use super::{display, get_items, parse_size, query_string, resource_path, short_id};
-use crate::client::{parse_non_empty, percent_encoded};
+use super::{display, get_items, parse_size, query_string, short_id};
+use crate::client::parse_non_empty;
 use crate::print::{counted, escape_for_terminal};
 use crate::requests::send;
 use crate::{Failure, Host, output};
@@ -77,7 +77,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     }
     let host = &arguments.host;
     let pool = adopt_pool(arguments)?;
-    let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
+    let path = api_path!(LIST_HOLDINGS, pool.pool);
     let listed = get_items(
         host,
         &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])),
@@ -100,8 +100,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
             output::without_recording_result(|| {
                 send::<HoldingAdopted>(
                     host,
-                    "POST",
-                    &format!("{path}/{}", percent_encoded(&holding.id)),
+                    &api_change!(ADOPT_HOLDING, pool.pool, holding.id),
                     &form,
                 )
             })
@@ -201,7 +200,7 @@ fn adopt_pool(
         name: name.clone(),
         host: on.clone(),
     };
-    let pool: PoolAdoption = send(host, "POST", "/storage/adoptions", &form)?;
+    let pool: PoolAdoption = send(host, &api_change!(ADOPT_POOL), &form)?;
     let name = escape_for_terminal(&pool.pool);
     let on = escape_for_terminal(&pool.host.name);
     match &pool.task {

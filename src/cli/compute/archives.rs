@@ -46,8 +46,8 @@ use super::copy::{
     STANDARD_STREAM, interruption_failure, refuse_copied_link, run_until_signal, send_stream,
 };
 use super::tasks::Wait;
-use super::{NameArguments, display, parse_size, query_string, resource_path};
-use crate::client::{ClientError, parse_non_empty};
+use super::{NameArguments, display, parse_size, query_string};
+use crate::client::{ChangeRequest, ClientError, parse_non_empty};
 use crate::print::escape_for_terminal;
 use crate::progress::{ProgressWriter, clear_status_line};
 use crate::{Failure, Host, block_on, body_or_failure, output};
@@ -181,7 +181,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             let query = query_string(&[("point", from.as_deref())]);
             out.export(
                 host,
-                &format!("{}/export?{query}", resource_path("vps", name)),
+                &format!("{}?{query}", api_path!(EXPORT_SERVER, name)),
                 name,
             )
         }
@@ -323,7 +323,7 @@ struct OldMachineDefaults {
 }
 
 impl Import {
-    fn import_url(&self, former: &OldMachineDefaults) -> String {
+    fn import_request(&self, former: &OldMachineDefaults) -> ChangeRequest {
         let query = query_string(&[
             ("name", self.name.as_deref()),
             ("network", self.network.as_deref()),
@@ -352,7 +352,7 @@ impl Import {
             ("partition", self.customer.as_deref()),
             ("start", self.no_start.then_some("false")),
         ]);
-        format!("/vps-imports?{query}")
+        api_change!(IMPORT_SERVER).with_query(&query)
     }
 }
 
@@ -363,7 +363,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     let first_pass = match (&arguments.from_ssh, arguments.update) {
         (Some(old), true) => return update_over_ssh(arguments, name, old),
         (None, true) => {
-            let moved: MovedIn = send_file(host, "PUT", &passes::url_of_passes(name), file)?;
+            let moved: MovedIn = send_file(host, &api_change!(UPDATE_IMPORTED_SERVER, name), file)?;
             passes::print_changes(&moved);
             return passes::start_server(arguments, name);
         }
@@ -371,8 +371,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
         (None, false) => {
             let started = send_file(
                 host,
-                "POST",
-                &arguments.import_url(&OldMachineDefaults::default()),
+                &arguments.import_request(&OldMachineDefaults::default()),
                 file,
             )?;
             Some(FirstPass {
@@ -412,8 +411,7 @@ fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(
 
 fn send_file<T: DeserializeOwned>(
     host: &Host,
-    method: &str,
-    url: &str,
+    request: &ChangeRequest,
     file: &str,
 ) -> Result<T, Failure> {
     let opened = if file == STANDARD_STREAM {
@@ -441,7 +439,7 @@ fn send_file<T: DeserializeOwned>(
         )
         .map(drop)
     };
-    let answer = block_on(send_stream(host, method, url, file, copy));
+    let answer = block_on(send_stream(host, request, file, copy));
     clear_status_line();
     answer
 }

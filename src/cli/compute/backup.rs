@@ -9,8 +9,8 @@ use super::archives::ExportTarget;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, datasets, display, format_time, query_string, resource_path, short_id,
-    snapshots, submit, submit_empty, switch,
+    List, NameArguments, datasets, display, format_time, query_string, short_id, snapshots, submit,
+    submit_empty, switch,
 };
 use crate::client::{parse_non_empty, percent_encoded};
 use crate::requests::{send, send_empty};
@@ -158,7 +158,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 dataset: Some(dataset.clone()),
                 ..options.to_request(Some(*every))
             };
-            submit(&job.host, "POST", "/schedules", &form)?;
+            submit(&job.host, &api_change!(ADD_SCHEDULE), &form)?;
             schedule::print_next_run(job, "added")?;
         }
         Command::Job(Job::Other(command)) => schedule::run(command, &ScheduleKind::Backup)?,
@@ -225,11 +225,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Export { backup, out } => {
             // Print notes to standard error, since the export may go to standard output.
             let id = backup.resolve_id(false, |note| eprintln!("{note}"))?;
-            let url = format!("{}/export", resource_path("points", &id));
+            let url = api_path!(EXPORT_POINT, id);
             out.export(&backup.host, &url, &format!("the backup {}", short_id(&id)))?;
         }
         Command::Remove { id, host } => {
-            submit_empty(host, "DELETE", &resource_path("points", id))?;
+            submit_empty(host, &api_change!(REMOVE_POINT, id))?;
             println!("removed the backup {id}");
         }
     }
@@ -238,21 +238,18 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 impl Backup {
     fn restore(&self, form: &PostRestore, wait: Wait) -> Result<Option<Task>, Failure> {
-        let point = resource_path("points", &self.resolve_id(true, |note| println!("{note}"))?);
-        let started: StartedTask = send(&self.host, "POST", &format!("{point}/restore"), form)?;
+        let point = self.resolve_id(true, |note| println!("{note}"))?;
+        let started: StartedTask = send(&self.host, &api_change!(RESTORE_POINT, point), form)?;
         super::archives::print_dropped(&started.dropped);
         super::forwards::print_lost(started.lost.as_ref());
         wait.wait_for_task(&self.host, &started)
     }
 
     fn start_restore_test(&self, wait: Wait) -> Result<Option<Task>, Failure> {
-        let point = resource_path(
-            "points",
-            &self.resolve_id(false, |note| println!("{note}"))?,
-        );
+        let point = self.resolve_id(false, |note| println!("{note}"))?;
         wait.wait_for_task(
             &self.host,
-            &send_empty(&self.host, "POST", &format!("{point}/check"))?,
+            &send_empty(&self.host, &api_change!(CHECK_POINT, point))?,
         )
     }
 
@@ -262,7 +259,7 @@ impl Backup {
         let Self { backup, host } = self;
         let server_backups: Vec<Point> = all_pages(
             host,
-            "/backups",
+            &api_path!(LIST_BACKUPS),
             &format!("&vps={}", percent_encoded(backup)),
         )?;
         let newest = server_backups.first();
@@ -312,9 +309,9 @@ fn list_paths(dataset: Option<&str>, servers: &[String]) -> Vec<String> {
     let path = |server: Option<&str>| {
         let filter = query_string(&[("dataset", dataset), ("vps", server)]);
         if filter.is_empty() {
-            "/backups?".to_owned()
+            format!("{}?", api_path!(LIST_BACKUPS))
         } else {
-            format!("/backups?{filter}&")
+            format!("{}?{filter}&", api_path!(LIST_BACKUPS))
         }
     };
     if servers.is_empty() {

@@ -57,7 +57,7 @@ pub fn run(
     }: &Arguments,
 ) -> Result<(), Failure> {
     if !apply {
-        let balance: Received<Balance> = get(host, "/balance")?;
+        let balance: Received<Balance> = get(host, &api_path!(GET_BALANCE))?;
         output::merge_into_result(&balance);
         MOVES.print_text(&balance.moves);
         if !balance.moves.is_empty() {
@@ -67,8 +67,7 @@ pub fn run(
     }
     let HostTasksStarted { mut tasks, skipped } = send(
         host,
-        "POST",
-        "/balance",
+        &api_change!(APPLY_BALANCE),
         &PostBalance {
             deadline_seconds: *deadline,
         },

@@ -14,7 +14,6 @@ use log_format::time::Timestamp;
 pub(super) use self::trace::{TraceOptions, trace};
 use super::{
     NameArguments, WithItems, format_optional_bytes, format_time, parse_size, query_string,
-    resource_path,
 };
 use crate::client::parse_non_empty;
 use crate::print::{counted, escape_for_terminal, or_dash};
@@ -295,7 +294,7 @@ fn for_each_page(
             ("limit", Some(&PER_PAGE.min(remaining).to_string())),
         ]);
         let WithItems::<CallRecord, CallList> { items, rest } =
-            get(host, &format!("/calls?{query}"))?;
+            get(host, &format!("{}?{query}", api_path!(LIST_CALLS)))?;
         on_page(&items);
         remaining = remaining.saturating_sub(items.len());
         before = items.last().map(|call| call.id.clone());
@@ -348,7 +347,8 @@ pub(super) fn quality(
     let CallQuality { series, gaps } = get(
         host,
         &format!(
-            "/calls/quality?{}",
+            "{}?{}",
+            api_path!(GET_CALL_QUALITY),
             query_string(&[system, ("step", Some(step))])
         ),
     )?;
@@ -370,20 +370,23 @@ fn show_or_set_retention(
         host,
     }: &Keep,
 ) -> Result<(), Failure> {
-    let path = customer
-        .as_ref()
-        .map_or("/calls/settings".to_owned(), |name| {
-            resource_path("partitions", name) + "/calls"
-        });
     let form = PatchCallSettings {
         message_days: *message_days,
         summary_days: *summary_days,
         size_bytes: *size,
     };
     let settings: Received<CallSettings> = if form == PatchCallSettings::default() {
+        let path = match customer {
+            Some(name) => api_path!(GET_CUSTOMER_CALL_SETTINGS, name),
+            None => api_path!(GET_CALL_SETTINGS),
+        };
         get(host, &path)
     } else {
-        send(host, "PATCH", &path, &form)
+        let request = match customer {
+            Some(name) => api_change!(SET_CUSTOMER_CALL_SETTINGS, name),
+            None => api_change!(SET_CALL_SETTINGS),
+        };
+        send(host, &request, &form)
     }?;
     if *format == Format::Json {
         output::print_document(&settings);
@@ -426,19 +429,22 @@ fn show_or_set_fraud_settings(arguments: &Fraud) -> Result<(), Failure> {
         host,
         ..
     } = arguments;
-    let customer_path = customer
+    let of_customer = customer
         .as_ref()
-        .map(|name| resource_path("partitions", name));
-    let of_customer = customer_path
-        .as_ref()
-        .map(|customer_path| get_or_update_toll_settings(customer_path, arguments))
+        .map(|name| get_or_update_toll_settings(name, arguments))
         .transpose()?;
-    let path = format!("{}/home", customer_path.as_deref().unwrap_or("/calls"));
+    let path = match customer {
+        Some(name) => api_path!(GET_CUSTOMER_HOME, name),
+        None => api_path!(GET_HOME),
+    };
+    let request = match customer {
+        Some(name) => api_change!(SET_CUSTOMER_HOME, name),
+        None => api_change!(SET_HOME),
+    };
     let home: Home = match home_country {
         Some(country) => send(
             host,
-            "PUT",
-            &path,
+            &request,
             &PutHome {
                 country: country.clone(),
             },
@@ -469,7 +475,7 @@ fn show_or_set_fraud_settings(arguments: &Fraud) -> Result<(), Failure> {
 }
 
 fn get_or_update_toll_settings(
-    customer_path: &str,
+    customer: &str,
     Fraud {
         mode,
         always_call,
@@ -477,11 +483,12 @@ fn get_or_update_toll_settings(
         ..
     }: &Fraud,
 ) -> Result<Received<TollSettings>, Failure> {
-    let path = format!("{customer_path}/tolls");
+    let path = api_path!(GET_CUSTOMER_TOLLS, customer);
     if mode.is_none() && always_call.is_none() {
         return get(host, &path);
     }
-    crate::requests::read_modify_write(host, &path, "PUT", &path, |before: TollSettings| {
+    let request = api_change!(SET_CUSTOMER_TOLLS, customer);
+    crate::requests::read_modify_write(host, &path, &request, |before: TollSettings| {
         Ok(PutTollSettings {
             mode: mode
                 .as_deref()
@@ -494,14 +501,15 @@ fn get_or_update_toll_settings(
 }
 
 fn allow_stopped_calls(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
-    let path = resource_path("vps", name);
-    let stopped_destinations = get::<Server>(host, &format!("{path}?usage=false"))?
-        .toll_fraud
-        .stopped;
+    let stopped_destinations = get::<Server>(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+    )?
+    .toll_fraud
+    .stopped;
     crate::requests::send_empty::<serde::de::IgnoredAny>(
         host,
-        "POST",
-        &format!("{path}/allow-calls"),
+        &api_change!(ALLOW_SERVER_CALLS, name),
     )?;
     super::display::wait_until_changes_applied(host, name)?;
     let usual_clause = if stopped_destinations.is_empty() {

@@ -16,7 +16,7 @@ use api_types::compute::{
 use clap::{ArgGroup, Args, Subcommand};
 
 use super::{
-    List, format_time, print_name_value_rows, resource_path, submit, submit_empty, text_or_empty,
+    List, format_time, print_name_value_rows, submit, submit_empty, text_or_empty,
     underscores_to_spaces,
 };
 use crate::client::parse_non_empty;
@@ -138,8 +138,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Add { order, server, .. } => {
             submit(
                 &order.of.host,
-                "POST",
-                "/certificates",
+                &api_change!(ADD_CERTIFICATE),
                 &PostCertificate {
                     name: order.of.name.clone(),
                     server: server.clone(),
@@ -147,19 +146,19 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             )?;
             wait_for_order(order)?;
         }
-        Command::List(List { format, host }) => {
-            TABLE.print(&all_pages(host, "/certificates", "")?, *format)
-        }
+        Command::List(List { format, host }) => TABLE.print(
+            &all_pages(host, &api_path!(LIST_CERTIFICATES), "")?,
+            *format,
+        ),
         Command::Renew(order) => {
             submit_empty(
                 &order.of.host,
-                "POST",
-                &(resource_path("certificates", &order.of.name) + "/renew"),
+                &api_change!(RENEW_CERTIFICATE, order.of.name),
             )?;
             wait_for_order(order)?;
         }
         Command::Remove(Name { name, host }) => {
-            submit_empty(host, "DELETE", &resource_path("certificates", name))?;
+            submit_empty(host, &api_change!(REMOVE_CERTIFICATE, name))?;
             println!(
                 "{name} is renewed no more; a server keeps its certificate, and no alert tells when that expires"
             );
@@ -169,16 +168,20 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             set,
             host,
         } => {
-            let path = resource_path("partitions", customer) + "/certificate-names";
             if let Some(new_names) = set {
                 let names = new_names
                     .iter()
                     .filter(|name| !name.is_empty())
                     .cloned()
                     .collect();
-                submit(host, "PUT", &path, &PutCertificateNames { names })?;
+                submit(
+                    host,
+                    &api_change!(SET_CERTIFICATE_NAMES, customer),
+                    &PutCertificateNames { names },
+                )?;
             }
-            let allowed: Received<CertificateNames> = get(host, &path)?;
+            let allowed: Received<CertificateNames> =
+                get(host, &api_path!(GET_CERTIFICATE_NAMES, customer))?;
             output::merge_into_result(&allowed);
             let names = if allowed.names.is_empty() {
                 "no name".to_owned()
@@ -213,8 +216,7 @@ fn show_or_set_authority(
             .transpose()?;
         submit(
             host,
-            "PUT",
-            "/acme",
+            &api_change!(SET_ACME),
             &PutAcme {
                 directory,
                 email,
@@ -225,7 +227,7 @@ fn show_or_set_authority(
             },
         )?;
     }
-    let settings: Received<Acme> = get(host, "/acme")?;
+    let settings: Received<Acme> = get(host, &api_path!(GET_ACME))?;
     output::merge_into_result(&settings);
     let Some(directory) = &settings.directory else {
         println!("the cluster has no authority; name one with --directory and --email");
@@ -253,7 +255,7 @@ fn wait_for_order(
     }: &Order,
 ) -> Result<(), Failure> {
     use CertificateState as State;
-    let poll = || get::<Received<Certificate>>(host, &resource_path("certificates", name));
+    let poll = || get::<Received<Certificate>>(host, &api_path!(GET_CERTIFICATE, name));
     let mut certificate = poll()?;
     for _ in 0..MAX_POLLS {
         if *no_wait || !matches!(certificate.state, State::Ordering | State::Installing) {

@@ -23,8 +23,7 @@ use tokio::sync::mpsc;
 
 use self::staging::Staging;
 pub(super) use self::staging::refuse_copied_link;
-use super::resource_path;
-use crate::client::{ClientError, percent_encoded};
+use crate::client::{ChangeRequest, ClientError, percent_encoded};
 use crate::print::escape_for_terminal;
 use crate::progress::ProgressWriter;
 use crate::requests::parse_and_record_response;
@@ -70,13 +69,9 @@ impl<'a> ServerPath<'a> {
             .then_some(Self { server, path })
     }
 
-    fn url(&self, local: &str) -> String {
-        let server = resource_path("vps", self.server);
+    fn query(&self, local: &str) -> String {
         let is_archive = local != STANDARD_STREAM;
-        format!(
-            "{server}/files?path={}&archive={is_archive}",
-            percent_encoded(self.path)
-        )
+        format!("path={}&archive={is_archive}", percent_encoded(self.path))
     }
 }
 
@@ -96,7 +91,9 @@ pub(super) fn run(
         (None, Some(target), None) => upload(host, source, &target),
         (Some(file), None, _) => {
             let from = from.as_ref().map(|point| format!("&from={}", percent_encoded(point))).unwrap_or_default();
-            download(host, &format!("{}{from}", file.url(destination)), file.path, destination)
+            let path = api_path!(DOWNLOAD_FROM_SERVER, file.server);
+            let url = format!("{path}?{}{from}", file.query(destination));
+            download(host, &url, file.path, destination)
         }
         (None, Some(_), Some(_)) => Err(Failure::Usage(
             "--from is for copying out of a server, as in `palisade server cp pbx1:/etc/hosts . --from monday`"
@@ -164,7 +161,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
         .transpose();
     let real_path = real_path.map_err(|error| read_failure(source, &error))?;
     let mut named_path = PathBuf::from(source);
-    let mut url = target.url(source);
+    let mut query = target.query(source);
     let folder = Path::new(target.path);
     // As with `cp`, `conf/.` means the contents: they arrive as the target itself, in its parent.
     if source.ends_with("/.") {
@@ -174,20 +171,21 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
             .and(folder.parent())
             .and_then(Path::to_str);
         let path = path.ok_or_else(|| Failure::Usage(advice.to_owned()))?;
-        url = ServerPath {
+        query = ServerPath {
             path: &format!("{}/.", path.trim_end_matches('/')),
             ..*target
         }
-        .url(source);
+        .query(source);
         named_path = folder.to_owned();
     }
-    url.push_str("&list_replaced=true");
+    query.push_str("&list_replaced=true");
+    let request = api_change!(UPLOAD_TO_SERVER, target.server).with_query(&query);
     let total_bytes = real_path
         .as_ref()
         .and_then(|real_path| real_path.metadata().ok())
         .filter(fs::Metadata::is_file)
         .map(|file| file.len());
-    let sending = send_stream(host, "PUT", &url, source, move |out| match &real_path {
+    let sending = send_stream(host, &request, source, move |out| match &real_path {
         Some(real_path) => write_archive(
             real_path,
             &named_path,
@@ -218,8 +216,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
 /// Sends what `write` reads from `source` as the body of a request, and returns the answer.
 pub(super) async fn send_stream<T: DeserializeOwned>(
     host: &Host,
-    method: &str,
-    url: &str,
+    request: &ChangeRequest,
     source: &str,
     write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
 ) -> Result<T, Failure> {
@@ -233,16 +230,13 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
             drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
         }
     });
-    let answer =
-        client
-            .upload(method, url, parts)
-            .await
-            .map_err(|error| match read_error.try_recv() {
-                Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => {
-                    read_failure(source, &cause)
-                }
-                Ok(_) | Err(_) => interruption_failure(error, INTERRUPTED),
-            });
+    let answer = client
+        .upload(request, parts)
+        .await
+        .map_err(|error| match read_error.try_recv() {
+            Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => read_failure(source, &cause),
+            Ok(_) | Err(_) => interruption_failure(error, INTERRUPTED),
+        });
     parse_and_record_response(answer?)
 }
 

@@ -91,7 +91,10 @@ pub fn run(
         ("only", only.as_deref()),
     ]);
     let query = filter + &sort_parameter(sort.as_deref(), *reverse);
-    let customers = get_items(&list.host, &format!("/partitions?health=true{query}"))?;
+    let customers = get_items(
+        &list.host,
+        &format!("{}?health=true{query}", api_path!(LIST_CUSTOMERS)),
+    )?;
     TABLE.print(&customers, list.format);
     Ok(())
 }

@@ -13,8 +13,8 @@ use clap::Args;
 use ipnet::IpNet;
 use log_format::event::AddressList;
 
-use super::{format_time, resource_path, submit, text_or_empty};
-use crate::client::parse_non_empty;
+use super::{format_time, submit, text_or_empty};
+use crate::client::{Unencoded, parse_non_empty};
 use crate::print::{escape_for_terminal, format_block_scope};
 use crate::requests::{Received, get, send};
 use crate::table::{Table, all_pages};
@@ -130,12 +130,8 @@ pub struct Countries {
 }
 
 impl CustomerClient<'_> {
-    fn path(self, rest: &str) -> String {
-        format!("{}/{rest}", resource_path("partitions", self.name))
-    }
-
     pub fn print_blocks(self, limit: Option<u64>, format: Format) -> Result<(), Failure> {
-        let mut blocks = all_pages(self.host, &self.path("blocks"), "")?;
+        let mut blocks = all_pages(self.host, &api_path!(LIST_CUSTOMER_BLOCKS, self.name), "")?;
         blocks.truncate(
             limit
                 .and_then(|limit| usize::try_from(limit).ok())
@@ -147,7 +143,7 @@ impl CustomerClient<'_> {
 
     pub fn print_forgotten_lines(self, format: Format) -> Result<(), Failure> {
         LINE_TABLE.print(
-            &all_pages(self.host, &self.path("forgotten-lines"), "")?,
+            &all_pages(self.host, &api_path!(LIST_FORGOTTEN_LINES, self.name), "")?,
             format,
         );
         Ok(())
@@ -161,13 +157,21 @@ impl CustomerClient<'_> {
                     seconds: allow_for,
                     note: String::new(),
                 };
-                send(self.host, "POST", &self.path("lists/allow"), &form)?
+                send(
+                    self.host,
+                    &api_change!(ADD_TO_CUSTOMER_LIST, self.name, "allow"),
+                    &form,
+                )?
             }
             None => {
                 let form = PostCustomerUnblock {
                     addresses: to_strings(addresses),
                 };
-                send(self.host, "POST", &self.path("blocks/remove"), &form)?
+                send(
+                    self.host,
+                    &api_change!(UNBLOCK_FOR_CUSTOMER, self.name),
+                    &form,
+                )?
             }
         };
         for address in addresses.iter() {
@@ -177,8 +181,10 @@ impl CustomerClient<'_> {
     }
 
     pub fn explain(self, address: IpAddr, format: Format) -> Result<(), Failure> {
-        let answer: Received<CustomerAddress> =
-            get(self.host, &self.path(&format!("ip/{address}")))?;
+        let answer: Received<CustomerAddress> = get(
+            self.host,
+            &api_path!(EXPLAIN_ADDRESS_FOR_CUSTOMER, self.name, Unencoded(address)),
+        )?;
         let CustomerAddress {
             sentence,
             can_unblock,
@@ -212,8 +218,7 @@ impl CustomerClient<'_> {
         };
         send::<Written>(
             self.host,
-            "POST",
-            &self.path(&format!("lists/{}", list.name())),
+            &api_change!(ADD_TO_CUSTOMER_LIST, self.name, list.name()),
             &form,
         )?;
         for network in networks {
@@ -231,11 +236,11 @@ impl CustomerClient<'_> {
     }
 
     pub fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
-        let path = self.path(&format!("lists/{}/remove", list.name()));
+        let request = api_change!(REMOVE_FROM_CUSTOMER_LIST, self.name, list.name());
         let form = PostCustomerRemoval {
             networks: to_strings(networks),
         };
-        send::<Written>(self.host, "POST", &path, &form)?;
+        send::<Written>(self.host, &request, &form)?;
         for network in networks.iter() {
             println!(
                 "removed {network} from the {}list of {}",
@@ -248,7 +253,11 @@ impl CustomerClient<'_> {
 
     pub fn show(self, list: AddressList, format: Format) -> Result<(), Failure> {
         ENTRY_TABLE.print(
-            &all_pages(self.host, &self.path(&format!("lists/{}", list.name())), "")?,
+            &all_pages(
+                self.host,
+                &api_path!(SHOW_CUSTOMER_LIST, self.name, list.name()),
+                "",
+            )?,
             format,
         );
         Ok(())
@@ -270,13 +279,18 @@ impl CustomerClient<'_> {
             })
         };
         if let Some(form) = choices.into_iter().find_map(form_if_chosen) {
-            submit(self.host, "PUT", &self.path("countries"), &form)?;
+            submit(
+                self.host,
+                &api_change!(SET_CUSTOMER_COUNTRIES, self.name),
+                &form,
+            )?;
         }
         let CustomerCountries {
             policy,
             countries,
             has_database,
-        } = get(self.host, &self.path("countries")).inspect(output::merge_into_result)?;
+        } = get(self.host, &api_path!(SHOW_CUSTOMER_COUNTRIES, self.name))
+            .inspect(output::merge_into_result)?;
         let name = self.name;
         let countries = escape_for_terminal(&countries.join(", "));
         match policy {
@@ -297,7 +311,10 @@ impl CustomerClient<'_> {
     /// Prints what now applies to the address, since the provider's lists may decide otherwise. A
     /// failure to read that is ignored.
     fn print_verdict(self, address: IpAddr) {
-        let verdict = get::<CustomerAddress>(self.host, &self.path(&format!("ip/{address}")));
+        let verdict = get::<CustomerAddress>(
+            self.host,
+            &api_path!(EXPLAIN_ADDRESS_FOR_CUSTOMER, self.name, Unencoded(address)),
+        );
         let sentence = verdict.map_or_else(
             |_| format!("{address} is changed for {}.", self.name),
             |verdict| escape_for_terminal(&verdict.sentence),

@@ -13,10 +13,10 @@ use log_format::event::Cpus;
 
 use super::quotas::Quotas;
 use super::{
-    deleted, display, health, parse_size, print_name_value_rows, resource_path, server, submit,
-    tasks, text_or_empty,
+    deleted, display, health, parse_size, print_name_value_rows, server, submit, tasks,
+    text_or_empty,
 };
-use crate::client::parse_non_empty;
+use crate::client::{ChangeRequest, parse_non_empty};
 use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get, send, send_empty};
 use crate::{Failure, Format, Host, output};
@@ -133,7 +133,7 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
         contact,
         note,
     };
-    let added: Received<CustomerAdded> = send(host, "POST", "/partitions", &form)?;
+    let added: Received<CustomerAdded> = send(host, &api_change!(ADD_CUSTOMER), &form)?;
     let task = added
         .server
         .as_ref()
@@ -207,7 +207,7 @@ pub fn set(
         note,
         ..quotas.to_request()?
     };
-    submit(host, "PATCH", &resource_path("partitions", name), &form)?;
+    submit(host, &api_change!(SET_QUOTAS, name), &form)?;
     println!("changed {name}");
     Ok(())
 }
@@ -239,14 +239,14 @@ pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Fail
         reason: reason.unwrap_or_default().to_owned(),
     };
     let changed: CustomerChanged =
-        send(host, "POST", &action_path_with_wait(name, "suspend"), &form)?;
+        send(host, &with_wait(api_change!(SUSPEND_CUSTOMER, name)), &form)?;
     println!("suspended {name}: its users and tokens open nothing");
     require_settled(&changed, "stopped")
 }
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
     let changed: CustomerChanged =
-        send_empty(host, "POST", &action_path_with_wait(name, "resume"))?;
+        send_empty(host, &with_wait(api_change!(RESUME_CUSTOMER, name)))?;
     let running = if changed.running.is_empty() {
         "none".to_owned()
     } else {
@@ -259,11 +259,8 @@ pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
     require_settled(&changed, "started")
 }
 
-fn action_path_with_wait(name: &str, verb: &str) -> String {
-    format!(
-        "{}/{verb}?wait={WAIT_SECONDS}",
-        resource_path("partitions", name)
-    )
+fn with_wait(request: ChangeRequest) -> ChangeRequest {
+    request.with_query(&format!("wait={WAIT_SECONDS}"))
 }
 
 /// Fails if any of the customer's servers has not reached `wanted_state` yet.
@@ -280,8 +277,7 @@ fn require_settled(changed: &CustomerChanged, wanted_state: &str) -> Result<(), 
 
 /// Removes a customer. One that is not empty needs confirmation on a terminal, or `is_sure`.
 pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Result<(), Failure> {
-    let path = resource_path("partitions", name);
-    let customer = match get::<CustomerQuotas>(host, &path) {
+    let customer = match get::<CustomerQuotas>(host, &api_path!(SHOW_CUSTOMER, name)) {
         Err(refusal @ Failure::Refused(_)) if should_purge => {
             return deleted::purge_customer(host, name, is_sure, refusal);
         }
@@ -294,7 +290,7 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Res
         .map(content_lines)
         .unwrap_or_default();
     let stored_name = customer.map_or(name.to_owned(), |customer| customer.name);
-    let has_contents = !lines.is_empty() && stored_name != projections::decide::SYSTEM;
+    let has_contents = !lines.is_empty() && stored_name != projections::access::SYSTEM;
     let can_confirm = is_sure || std::io::stdin().is_terminal();
     if has_contents {
         eprintln!(
@@ -314,7 +310,7 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Res
         !should_purge
     };
     if is_plain_delete {
-        send_empty::<Written>(host, "DELETE", &path)?;
+        send_empty::<Written>(host, &api_change!(REMOVE_CUSTOMER, name))?;
         println!("removed customer {name}");
         return Ok(());
     }
@@ -330,8 +326,9 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Res
     )?;
     let changed: CustomerChanged = send_empty(
         host,
-        "DELETE",
-        &format!("{path}?contents=true{purge_parameter}&wait={WAIT_SECONDS}"),
+        &api_change!(REMOVE_CUSTOMER, name).with_query(&format!(
+            "contents=true{purge_parameter}&wait={WAIT_SECONDS}"
+        )),
     )?;
     if changed.state != CustomerState::Removed {
         return Err(anyhow::anyhow!(

@@ -9,9 +9,7 @@ use api_types::compute::{Dataset, DatasetWritten, PatchDataset, PostDataset, Sta
 use clap::{Args, Subcommand};
 
 use super::tasks::wait_until_task_ends;
-use super::{
-    List, NameArguments, format_time, get_items, is_on, problem_text, resource_path, submit_empty,
-};
+use super::{List, NameArguments, format_time, get_items, is_on, problem_text, submit_empty};
 use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, send, send_empty};
 use crate::table::Table;
@@ -336,7 +334,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Result<(), Failure> {
-    let written: DatasetWritten = send(host, "POST", "/datasets", form)?;
+    let written: DatasetWritten = send(host, &api_change!(ADD_DATASET), form)?;
     // The task goes on if this command is interrupted, so the password is printed first.
     if let Some(password) = &written.password {
         output::print_result_now();
@@ -363,7 +361,7 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
             );
         }
     }
-    let datasets: Vec<Dataset> = get_items(host, "/datasets")?;
+    let datasets: Vec<Dataset> = get_items(host, &api_path!(LIST_DATASETS))?;
     let repository = datasets
         .into_iter()
         .find(|dataset| dataset.name == *name)
@@ -379,7 +377,7 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
 }
 
 fn change(host: &Host, name: &str, form: &PatchDataset) -> Result<(), Failure> {
-    let written: DatasetWritten = send(host, "PATCH", &resource_path("datasets", name), form)?;
+    let written: DatasetWritten = send(host, &api_change!(CHANGE_DATASET, name), form)?;
     println!("changed the dataset {name}");
     if let Some(task) = &written.task {
         wait_until_task_ends(host, task)?;
@@ -397,21 +395,17 @@ fn change(host: &Host, name: &str, form: &PatchDataset) -> Result<(), Failure> {
 fn print_state_backup_omissions() {
     println!(
         "a backup of the cluster's state lacks: {}",
-        projections::plan::state::NOT_IN_STATE_BACKUP.join("; ")
+        projections::model::backup::NOT_IN_STATE_BACKUP.join("; ")
     );
 }
 
 fn verify_repository(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
-    let started: StartedTask = send_empty(
-        host,
-        "POST",
-        &format!("{}/check", resource_path("datasets", name)),
-    )?;
+    let started: StartedTask = send_empty(host, &api_change!(CHECK_DATASET, name))?;
     started
         .task
         .iter()
         .try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
-    let datasets: Vec<Dataset> = get_items(host, "/datasets")?;
+    let datasets: Vec<Dataset> = get_items(host, &api_path!(LIST_DATASETS))?;
     if let Some(damage) = datasets
         .into_iter()
         .find(|dataset| dataset.name == *name)
@@ -428,7 +422,7 @@ fn verify_repository(NameArguments { name, host }: &NameArguments) -> Result<(),
 }
 
 fn count_backups(host: &Host, name: &str) -> Result<u64, Failure> {
-    let datasets: Vec<Dataset> = get_items(host, "/datasets")?;
+    let datasets: Vec<Dataset> = get_items(host, &api_path!(LIST_DATASETS))?;
     Ok(datasets
         .iter()
         .filter(|dataset| dataset.name == name)
@@ -437,7 +431,7 @@ fn count_backups(host: &Host, name: &str) -> Result<u64, Failure> {
 }
 
 fn list(host: &Host, format: Format) -> Result<(), Failure> {
-    let datasets: Vec<Received<Dataset>> = get_items(host, "/datasets")?;
+    let datasets: Vec<Received<Dataset>> = get_items(host, &api_path!(LIST_DATASETS))?;
     if format == Format::Json || datasets.iter().all(|dataset| dataset.repository.is_none()) {
         TABLE.print(&datasets, format);
         return Ok(());
@@ -450,18 +444,16 @@ fn list(host: &Host, format: Format) -> Result<(), Failure> {
 }
 
 fn remove(NameArguments { name, host }: &NameArguments, with_backups: bool) -> Result<(), Failure> {
-    let path = format!(
-        "{}?with_backups={with_backups}",
-        resource_path("datasets", name)
-    );
-    submit_empty(host, "DELETE", &path)?;
+    let request =
+        api_change!(REMOVE_DATASET, name).with_query(&format!("with_backups={with_backups}"));
+    submit_empty(host, &request)?;
     println!("removed the dataset {name}");
     Ok(())
 }
 
 fn show(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     print_problem(&REPOSITORY_TABLE.print_named(
-        get_items(host, "/datasets")?,
+        get_items(host, &api_path!(LIST_DATASETS))?,
         "backup dataset",
         name,
     )?);

@@ -7,7 +7,7 @@ use api_types::compute::{CustomerUndeleted, DeletedServer, PostUndelete, Removed
 
 use super::customers::WAIT_SECONDS;
 use super::server::ServerWaitArguments;
-use super::{List, NameArguments, display, format_time, resource_path, short_id};
+use super::{List, NameArguments, display, format_time, short_id};
 use crate::print::escape_for_terminal;
 use crate::requests::{get, send, send_empty};
 use crate::table::{Table, all_pages, joined};
@@ -61,11 +61,12 @@ const CUSTOMER_TABLE: Table<RemovedCustomer, 5> = Table {
 };
 
 pub(super) fn list_servers(List { format, host }: &List) -> Result<(), Failure> {
-    all_pages(host, "/deleted-vps", "").map(|servers| SERVER_TABLE.print(&servers, *format))
+    all_pages(host, &api_path!(LIST_DELETED_SERVERS), "")
+        .map(|servers| SERVER_TABLE.print(&servers, *format))
 }
 
 pub(super) fn list_customers(List { format, host }: &List) -> Result<(), Failure> {
-    all_pages(host, "/removed-partitions", "")
+    all_pages(host, &api_path!(LIST_REMOVED_CUSTOMERS), "")
         .map(|customers| CUSTOMER_TABLE.print(&customers, *format))
 }
 
@@ -95,9 +96,11 @@ pub(super) fn delete_server(
     is_sure: bool,
     should_purge: bool,
 ) -> Result<(), Failure> {
-    let mut path = resource_path("vps", name);
     if should_purge || (!is_sure && std::io::stdin().is_terminal()) {
-        let server = match get::<Server>(host, &format!("{path}?usage=false")) {
+        let server = match get::<Server>(
+            host,
+            &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+        ) {
             Err(refusal @ Failure::Refused(_)) if should_purge => {
                 return purge_server(host, name, is_sure, refusal);
             }
@@ -115,9 +118,10 @@ pub(super) fn delete_server(
             }
         };
         confirm_by_typing_name(&warning, &stored_name, is_sure)?;
-        path += if should_purge { "?purge=true" } else { "" };
     }
-    let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &path)?)? else {
+    let query = if should_purge { "purge=true" } else { "" };
+    let request = api_change!(DELETE_SERVER, name).with_query(query);
+    let Some(task) = wait.wait_for_task(host, &send_empty(host, &request)?)? else {
         return Ok(());
     };
     println!("deleted {name}");
@@ -148,7 +152,8 @@ fn purge_server(
     is_sure: bool,
     not_found: Failure,
 ) -> Result<(), Failure> {
-    let deleted_servers: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
+    let deleted_servers: Vec<DeletedServer> =
+        all_pages(host, &api_path!(LIST_DELETED_SERVERS), "")?;
     let by_id = || {
         deleted_servers
             .iter()
@@ -167,7 +172,7 @@ fn purge_server(
         &name,
         is_sure,
     )?;
-    send_empty::<Written>(host, "DELETE", &resource_path("deleted-vps", name_or_id))?;
+    send_empty::<Written>(host, &api_change!(PURGE_DELETED_SERVER, name_or_id))?;
     println!("erased the data of the deleted server {name}");
     Ok(())
 }
@@ -180,10 +185,10 @@ pub(super) fn undelete_server(
     let form = PostUndelete {
         name: new_name.cloned(),
     };
-    let path = format!("{}/undelete", resource_path("deleted-vps", name));
+    let request = api_change!(UNDELETE_SERVER, name);
     let Some(task) = target
         .wait
-        .wait_for_task(host, &send(host, "POST", &path, &form)?)?
+        .wait_for_task(host, &send(host, &request, &form)?)?
     else {
         return Ok(());
     };
@@ -202,7 +207,8 @@ pub(super) fn purge_customer(
     is_sure: bool,
     not_found: Failure,
 ) -> Result<(), Failure> {
-    let removed_customers: Vec<RemovedCustomer> = all_pages(host, "/removed-partitions", "")?;
+    let removed_customers: Vec<RemovedCustomer> =
+        all_pages(host, &api_path!(LIST_REMOVED_CUSTOMERS), "")?;
     let removed = removed_customers
         .iter()
         .find(|customer| customer.name == name_or_id || customer.id == name_or_id)
@@ -213,11 +219,7 @@ pub(super) fn purge_customer(
         &name,
         is_sure,
     )?;
-    send_empty::<Written>(
-        host,
-        "DELETE",
-        &resource_path("removed-partitions", &removed.id),
-    )?;
+    send_empty::<Written>(host, &api_change!(PURGE_REMOVED_CUSTOMER, removed.id))?;
     println!("erased the data of the removed customer {name}");
     Ok(())
 }
@@ -227,14 +229,10 @@ pub fn undelete_customer(
     name: &str,
     new_name: Option<&String>,
 ) -> Result<(), Failure> {
-    let path = format!(
-        "{}/undelete?wait={WAIT_SECONDS}",
-        resource_path("removed-partitions", name)
-    );
+    let request = api_change!(UNDELETE_CUSTOMER, name).with_query(&format!("wait={WAIT_SECONDS}"));
     let undeleted: CustomerUndeleted = send(
         host,
-        "POST",
-        &path,
+        &request,
         &PostUndelete {
             name: new_name.cloned(),
         },

@@ -13,7 +13,7 @@ use engine_protocol::format_bytes;
 use super::tasks::poll;
 use super::{
     format_millis, format_missing_prerequisite, format_optional_bytes, format_seconds, format_time,
-    print_name_value_rows, problem_text, resource_path, short_id, text_or_empty,
+    print_name_value_rows, problem_text, short_id, text_or_empty,
 };
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
@@ -529,7 +529,7 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
     };
     let server = poll(
         host,
-        &format!("{}?usage=false", resource_path("vps", server)),
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, server)),
         status_while_waiting,
     )?;
     output::push("servers", &server);
@@ -557,7 +557,10 @@ pub(super) fn wait_until_changes_applied(
     host: &Host,
     name: &str,
 ) -> Result<(Server, bool), Failure> {
-    let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+    let server: Server = get(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+    )?;
     output::push("servers", &server);
     match (
         server.wanted == WantedState::Running,

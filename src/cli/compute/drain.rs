@@ -9,8 +9,8 @@ use clap::Args;
 
 use super::idle::{OVERDUE_NOTE, format_calls, format_wait, parse_deadline};
 use super::tasks::{PrintedWaits, Wait, poll};
-use super::{move_warnings, resource_path, text_or_empty};
-use crate::client::parse_non_empty;
+use super::{move_warnings, text_or_empty};
+use crate::client::{ChangeRequest, parse_non_empty};
 use crate::print::{counted, escape_for_terminal};
 use crate::progress::clear_status_line;
 use crate::requests::send;
@@ -37,7 +37,8 @@ pub struct Arguments {
 
 pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     move_warnings::confirm_moves_from_host(&arguments.host, &arguments.id)?;
-    let Some(final_state) = drain_or_undrain(arguments, "drain", Duration::ZERO)? else {
+    let request = api_change!(DRAIN_HOST, arguments.id);
+    let Some(final_state) = drain_or_undrain(arguments, &request, "drain", Duration::ZERO)? else {
         return Ok(());
     };
     let name = escape_for_terminal(&final_state.name);
@@ -76,7 +77,8 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
-    let Some(final_state) = drain_or_undrain(arguments, "undrain", WAIT_FOR_ROOM)? else {
+    let request = api_change!(UNDRAIN_HOST, arguments.id);
+    let Some(final_state) = drain_or_undrain(arguments, &request, "undrain", WAIT_FOR_ROOM)? else {
         return Ok(());
     };
     println!(
@@ -91,6 +93,7 @@ pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
 /// `--no-wait`.
 fn drain_or_undrain(
     arguments: &Arguments,
+    request: &ChangeRequest,
     verb: &str,
     wait_for_room: Duration,
 ) -> Result<Option<HostServers>, Failure> {
@@ -100,11 +103,10 @@ fn drain_or_undrain(
         wait,
         host,
     } = arguments;
-    let path = resource_path("hosts", id);
     let form = PostHostDrain {
         deadline_seconds: *deadline,
     };
-    let initial_state: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
+    let initial_state: HostServers = send(host, request, &form)?;
     let name = escape_for_terminal(&initial_state.name);
     if wait.no_wait {
         let count = format_server_count(
@@ -121,7 +123,7 @@ fn drain_or_undrain(
     }
     let final_state = print_progress_until_done(
         host,
-        &format!("{path}/servers"),
+        &api_path!(GET_HOST_SERVERS, id),
         &initial_state,
         wait_for_room,
     )?;

@@ -20,7 +20,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::Message;
 
-use super::{NameArguments, resource_path};
+use super::NameArguments;
 use crate::client::Socket;
 use crate::print::escape_for_terminal;
 use crate::{Failure, Host, block_on, body_or_failure};
@@ -98,7 +98,7 @@ pub(super) fn run_script(host: &Host, name: &str, script: &str) -> Result<(), Fa
 }
 
 async fn start_session(host: &Host, name: &str, exec: &Exec) -> Result<Socket, Failure> {
-    let path = format!("{}/exec", resource_path("vps", name));
+    let path = api_path!(EXEC_IN_SERVER, name);
     let mut socket = match host.client()?.open_websocket(&path).await? {
         Ok(socket) => socket,
         Err(refusal) => {

@@ -4,7 +4,7 @@ use api_types::compute::{LostReachability, PostForwardsMove, PostServerForward, 
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 
-use super::{List, NameArguments, display, resource_path, submit, submit_empty};
+use super::{List, NameArguments, display, submit, submit_empty};
 use crate::client::parse_non_empty;
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
@@ -104,12 +104,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
                 to_port: *to_port,
                 at: at.clone(),
             };
-            submit(
-                host,
-                "POST",
-                &format!("{}/forwards", resource_path("vps", name)),
-                &form,
-            )?;
+            submit(host, &api_change!(ADD_SERVER_FORWARD, name), &form)?;
             print_applied(host, name)?;
         }
         Command::Move {
@@ -118,8 +113,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
         } => {
             submit(
                 host,
-                "POST",
-                &(resource_path("vps", name) + "/move-forwards"),
+                &api_change!(MOVE_SERVER_FORWARDS, name),
                 &PostForwardsMove { at: at.clone() },
             )?;
             print_applied(host, name)?;
@@ -128,8 +122,10 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
             name,
             list: List { format, host },
         } => {
-            let server: WithForwards =
-                get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+            let server: WithForwards = get(
+                host,
+                &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+            )?;
             TABLE.print(&server.forwards, *format);
         }
         Command::Remove(Ports {
@@ -137,9 +133,8 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
             protocol,
             ports,
         }) => {
-            let path = resource_path("vps", name)
-                + &resource_path("forwards", &format!("{protocol}:{ports}"));
-            submit_empty(host, "DELETE", &path)?;
+            let forward = format!("{protocol}:{ports}");
+            submit_empty(host, &api_change!(REMOVE_SERVER_FORWARD, name, forward))?;
             println!("removed the forward {protocol} {ports} of {name}");
         }
     }

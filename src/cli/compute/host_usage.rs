@@ -13,8 +13,6 @@ use crate::requests::Received;
 use crate::table::Table;
 use crate::{Failure, Format, output};
 
-const PATH: &str = "/host-usage";
-
 const TABLE: Table<HostUsage, 8> = Table {
     headings: [
         "HOST",
@@ -55,12 +53,12 @@ const TABLE: Table<HostUsage, 8> = Table {
 };
 
 pub fn list(List { format, host }: &List) -> Result<(), Failure> {
-    TABLE.print(&get_items(host, PATH)?, *format);
+    TABLE.print(&get_items(host, &api_path!(LIST_HOST_USAGE))?, *format);
     Ok(())
 }
 
 pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
-    let usages: Vec<Received<HostUsage>> = get_items(host, PATH)?;
+    let usages: Vec<Received<HostUsage>> = get_items(host, &api_path!(LIST_HOST_USAGE))?;
     let found = usages.iter().find(|received| {
         received.host.name.eq_ignore_ascii_case(name) || received.host.id == *name
     });

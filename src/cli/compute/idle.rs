@@ -3,7 +3,7 @@
 use api_types::Time;
 use api_types::compute::{PostWhenIdle, Task, TaskStep};
 use clap::Args;
-use projections::decide::MAX_DEADLINE_SECONDS;
+use projections::inventory::MAX_DEADLINE_SECONDS;
 
 use super::{format_time, tasks};
 use crate::address::seconds;

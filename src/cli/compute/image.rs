@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use engine_protocol::format_bytes;
 
 use super::tasks::Wait;
-use super::{List, NameArguments, resource_path, submit, submit_empty, text_or_empty};
+use super::{List, NameArguments, submit, submit_empty, text_or_empty};
 use crate::Failure;
 use crate::client::parse_non_empty;
 use crate::print::escape_for_terminal;
@@ -120,7 +120,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 offered_to: offer.customers.clone(),
             };
             if wait
-                .wait_for_task(host, &send(host, "POST", "/images", &form)?)?
+                .wait_for_task(host, &send(host, &api_change!(ADD_IMAGE), &form)?)?
                 .is_some()
             {
                 let usage = match log_format::event::Image::is_iso(&form.source) {
@@ -131,10 +131,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
         }
         Command::List(List { format, host }) => {
-            TABLE.print(&all_pages(host, "/images", "")?, *format)
+            TABLE.print(&all_pages(host, &api_path!(LIST_IMAGES), "")?, *format)
         }
         Command::Show(NameArguments { name, host }) => {
-            TABLE.print_named(all_pages(host, "/images", "")?, "image", name)?;
+            TABLE.print_named(all_pages(host, &api_path!(LIST_IMAGES), "")?, "image", name)?;
         }
         Command::Offer {
             image: NameArguments { name, host },
@@ -144,7 +144,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 offered_to_all: Some(offer.all_customers),
                 offered_to: Some(offer.customers.clone()),
             };
-            submit(host, "PATCH", &resource_path("images", name), &form)?;
+            submit(host, &api_change!(OFFER_IMAGE, name), &form)?;
             match offer.customers.as_slice() {
                 _ if offer.all_customers => println!("every customer sees the image {name}"),
                 [] => println!("only the provider sees the image {name}"),
@@ -152,7 +152,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
         }
         Command::Remove(NameArguments { name, host }) => {
-            submit_empty(host, "DELETE", &resource_path("images", name))?;
+            submit_empty(host, &api_change!(REMOVE_IMAGE, name))?;
             println!("removed the image {name}");
         }
     }

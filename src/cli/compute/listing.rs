@@ -83,7 +83,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         .map(|key| if key == "customer" { "partition" } else { key });
     let servers = all_pages(
         host,
-        "/vps",
+        &api_path!(LIST_SERVERS),
         &format!("{filter}{}", sort_parameter(key, *reverse)),
     )?;
     if servers.is_empty() && !filter.is_empty() && *format == Format::Text {
@@ -91,7 +91,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Ok(());
     }
     let missing = if servers.is_empty() {
-        get::<TemplateList>(host, "/templates")?.missing
+        get::<TemplateList>(host, &api_path!(LIST_TEMPLATES))?.missing
     } else {
         None
     };

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use anyhow::Context;
 use serde::Serialize;
 
-use super::{NameArguments, resource_path};
+use super::NameArguments;
 use crate::print::escape_for_terminal;
 use crate::{Failure, block_on, body_or_failure, output};
 
@@ -18,7 +18,7 @@ pub(super) fn run(
     follows: bool,
 ) -> Result<(), Failure> {
     let client = host.client()?;
-    let path = format!("{}/logs?follow={follows}", resource_path("vps", name));
+    let path = format!("{}?follow={follows}", api_path!(READ_SERVER_OUTPUT, name));
     let mut lines = PlainLines {
         out: output::Lines,
         line: Vec::new(),

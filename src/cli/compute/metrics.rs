@@ -4,7 +4,7 @@ use api_types::compute::{HostLoad, HostProcess, ServerFigures, ServerHistory};
 use clap::Args;
 use engine_protocol::format_bytes;
 
-use super::{NameArguments, WithItems, format_time, print_name_value_rows, resource_path};
+use super::{NameArguments, WithItems, format_time, print_name_value_rows};
 use crate::client::parse_non_empty;
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
@@ -83,7 +83,7 @@ pub(super) fn show_history(
         format,
     }: &History,
 ) -> Result<(), Failure> {
-    let path = format!("{}/history?step={step}", resource_path("vps", &server.name));
+    let path = format!("{}?step={step}", api_path!(GET_SERVER_HISTORY, server.name));
     let history: WithItems<ServerFigures, ServerHistory> = get(&server.host, &path)?;
     if !history.rest.complete {
         let why = "the history is unknown: the server's host does not answer";
@@ -94,7 +94,7 @@ pub(super) fn show_history(
 }
 
 pub fn show_host_load(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
-    let load: Received<HostLoad> = get(host, &format!("{}/load", resource_path("hosts", name)))?;
+    let load: Received<HostLoad> = get(host, &api_path!(GET_HOST_LOAD, name))?;
     if *load == HostLoad::default() {
         return Err(anyhow::anyhow!("the load is unknown: the host does not answer").into());
     }

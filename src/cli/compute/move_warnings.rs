@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use api_types::compute::{Follows, MoveWarningCode, PostServer, Server, ServerNetwork};
 
-use super::resource_path;
 use super::snapshots::confirm;
 use crate::print::escape_for_terminal;
 use crate::requests::get;
@@ -15,13 +14,16 @@ use crate::{Failure, Host};
 
 /// Warns and asks before a server changes its host.
 pub(super) fn confirm_server_move(host: &Host, name: &str) -> Result<(), Failure> {
-    let server = get::<Server>(host, &format!("{}?usage=false", resource_path("vps", name)));
+    let server = get::<Server>(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+    );
     warn_and_confirm(server.iter())
 }
 
 /// Warns and asks before all servers of a host leave it.
 pub(super) fn confirm_moves_from_host(host: &Host, source_host: &str) -> Result<(), Failure> {
-    let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
+    let servers: Vec<Server> = all_pages(host, &api_path!(LIST_SERVERS), "").unwrap_or_default();
     warn_and_confirm(
         servers
             .iter()
@@ -35,7 +37,8 @@ pub(super) fn confirm_new_server(host: &Host, form: &PostServer) -> Result<(), F
     let Some(chosen_host) = &form.host else {
         return Ok(());
     };
-    let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
+    let networks: Vec<ServerNetwork> =
+        all_pages(host, &api_path!(LIST_NETWORKS), "").unwrap_or_default();
     let is_chosen_network = |network: &&ServerNetwork| {
         form.network.as_ref().map_or(networks.len() == 1, |name| {
             name.eq_ignore_ascii_case(&network.name)
@@ -50,7 +53,7 @@ pub(super) fn confirm_new_server(host: &Host, form: &PostServer) -> Result<(), F
     else {
         return Ok(());
     };
-    let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
+    let servers: Vec<Server> = all_pages(host, &api_path!(LIST_SERVERS), "").unwrap_or_default();
     let Some(other) = servers
         .iter()
         .find(|server| server.network.as_ref() == Some(name) && !runs_on_host(server, chosen_host))

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 
+use super::NameArguments;
 use super::server::ServerWaitArguments;
 use super::tasks::Wait;
-use super::{NameArguments, resource_path};
 use crate::client::parse_non_empty;
 use crate::print::escape_for_terminal;
 use crate::{Failure, Host, block_on, body_or_failure, output};
@@ -80,8 +80,8 @@ impl ServerListArguments {
     /// changed anything.
     fn require_all_exist(&self) -> Result<(), Failure> {
         for name in &self.names {
-            let path = format!("{}?usage=false", resource_path("vps", name));
-            let answer = block_on(self.host.client()?.ask("GET", &path, None))?;
+            let path = format!("{}?usage=false", api_path!(SHOW_SERVER, name));
+            let answer = block_on(self.host.client()?.get(&path))?;
             // A role may operate servers without being allowed to read them.
             if answer.status == 403 {
                 break;

@@ -7,9 +7,7 @@ use api_types::compute::{
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::ReachRule;
 
-use super::{
-    List, NameArguments, is_on, parse_word, resource_path, submit, submit_empty, text_or_empty,
-};
+use super::{List, NameArguments, is_on, parse_word, submit, submit_empty, text_or_empty};
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
@@ -228,7 +226,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => add(arguments)?,
         Command::List(List { format, host }) => {
-            let networks = all_pages(host, "/networks", "")?;
+            let networks = all_pages(host, &api_path!(LIST_NETWORKS), "")?;
             TABLE.print(&networks, *format);
             if *format == Format::Text {
                 for network in networks.iter() {
@@ -237,7 +235,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
         }
         Command::Show(NameArguments { name, host }) => {
-            let network = TABLE.print_named(all_pages(host, "/networks", "")?, "network", name)?;
+            let network = TABLE.print_named(
+                all_pages(host, &api_path!(LIST_NETWORKS), "")?,
+                "network",
+                name,
+            )?;
             print_address_mobility(&network);
             print_fence(&network);
             print_reachable_targets(&network);
@@ -260,7 +262,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 reaches: updated_reach_rules(host, name, &policy.reach, stop_reaching)?,
                 ..policy.to_request()
             };
-            submit(host, "PATCH", &resource_path("networks", name), &form)?;
+            submit(host, &api_change!(CHANGE_NETWORK, name), &form)?;
             println!("changed the network {name}");
             if (span.is_some() || policy.on_move.is_some())
                 && let Some(network) = &find_network(host, name)
@@ -286,11 +288,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 decoys: Some(state == "on"),
                 ..PatchServerNetwork::default()
             };
-            submit(host, "PATCH", &resource_path("networks", name), &form)?;
+            submit(host, &api_change!(CHANGE_NETWORK, name), &form)?;
             println!("the decoys of {name} are {state}");
         }
         Command::Remove(NameArguments { name, host }) => {
-            submit_empty(host, "DELETE", &resource_path("networks", name))?;
+            submit_empty(host, &api_change!(REMOVE_NETWORK, name))?;
             println!("removed the network {name}");
         }
         Command::Tunnels {
@@ -315,7 +317,7 @@ fn show_or_change_tunnels(
     List { format, host }: &List,
 ) -> Result<(), Failure> {
     if *form != PatchTunnels::default() {
-        submit(host, "PATCH", "/tunnels", form)?;
+        submit(host, &api_change!(CHANGE_TUNNELS), form)?;
         if *format == Format::Text {
             println!(
                 "the hosts follow within seconds; `palisade network tunnels` shows what they see"
@@ -324,7 +326,7 @@ fn show_or_change_tunnels(
         }
     }
     if *format == Format::Json {
-        output::print_indented(&get::<Received<Tunnels>>(host, "/tunnels")?);
+        output::print_indented(&get::<Received<Tunnels>>(host, &api_path!(SHOW_TUNNELS))?);
         return Ok(());
     }
     let Tunnels {
@@ -332,7 +334,7 @@ fn show_or_change_tunnels(
         tunnels,
         keys,
         generation,
-    } = get(host, "/tunnels")?;
+    } = get(host, &api_path!(SHOW_TUNNELS))?;
     TUNNEL_TABLE.print_text(&tunnels);
     match encrypt {
         Encrypt::Public => println!("tunnels over public addresses are to be encrypted"),
@@ -395,7 +397,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         reaches: policy.reach.iter().map(ReachRule::to_string).collect(),
         offered_to: offered_to.unwrap_or_default(),
     };
-    submit(host, "POST", "/networks", &form)?;
+    submit(host, &api_change!(ADD_NETWORK), &form)?;
     println!("added the network {name}, {range}");
     if let Some(added) = &find_network(host, name) {
         output::set_result_member("network", added);
@@ -423,7 +425,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
 /// Looks a network up. This can give `None` for an existing one, since a role may change networks
 /// without being allowed to list them.
 fn find_network(host: &Host, name: &str) -> Option<ServerNetwork> {
-    let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").ok()?;
+    let networks: Vec<ServerNetwork> = all_pages(host, &api_path!(LIST_NETWORKS), "").ok()?;
     networks
         .into_iter()
         .find(|network| network.name.eq_ignore_ascii_case(name))
@@ -446,7 +448,7 @@ fn updated_reach_rules(
             escape_for_terminal(name)
         ))
     };
-    let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "")?;
+    let networks: Vec<ServerNetwork> = all_pages(host, &api_path!(LIST_NETWORKS), "")?;
     let network = networks
         .into_iter()
         .find(|network| network.name.eq_ignore_ascii_case(name));

@@ -84,7 +84,7 @@ pub fn run(
     let separator = if query.is_empty() { "" } else { "&" };
     TABLE.print_lists(
         &list.host,
-        &[format!("/outages?{query}{separator}")],
+        &[format!("{}?{query}{separator}", api_path!(LIST_OUTAGES))],
         list.format,
     )
 }

@@ -6,7 +6,7 @@ use api_types::compute::{
 };
 use clap::{ArgGroup, Args};
 
-use super::{NameArguments, display, format_seconds, resource_path, submit};
+use super::{NameArguments, display, format_seconds, submit};
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
@@ -87,18 +87,17 @@ impl Arguments {
     }
 }
 
-fn path_of(name: &str) -> String {
-    resource_path("vps", name) + "/ports"
-}
-
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let NameArguments { name, host } = &arguments.server;
     let form = arguments.to_request();
     if form == PatchServerPorts::default() {
         return show(host, name);
     }
-    submit(host, "PATCH", &path_of(name), &form)?;
-    let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+    submit(host, &api_change!(CHANGE_SERVER_PORTS, name), &form)?;
+    let server: Server = get(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+    )?;
     output::set_result_member("ports", &server.ports);
     print_rules(&server.ports.rules, &server.ports.others);
     if server.wanted == WantedState::Running {
@@ -108,7 +107,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn show(host: &Host, name: &str) -> Result<(), Failure> {
-    let ports: Received<ServerPorts> = get(host, &path_of(name))?;
+    let ports: Received<ServerPorts> = get(host, &api_path!(SHOW_SERVER_PORTS, name))?;
     if output::is_json() {
         output::print_indented(&ports);
         return Ok(());
@@ -201,7 +200,9 @@ fn exposed_text(name: &str, visits: &ServerPortVisits) -> Option<String> {
 
 /// Fetches the clients that a server's filter has recorded; `None` if they are unknown.
 pub(super) fn fetch_visits(host: &Host, server: &Server) -> Option<ServerPortVisits> {
-    get::<ServerPorts>(host, &path_of(&server.id)).ok()?.visits
+    get::<ServerPorts>(host, &api_path!(SHOW_SERVER_PORTS, server.id))
+        .ok()?
+        .visits
 }
 
 /// The rows of `server show`.

@@ -9,7 +9,10 @@ use crate::Failure;
 use crate::requests::send;
 
 pub(super) fn start(target: &ServerWaitArguments) -> Result<(), Failure> {
-    submit_empty(&target.server.host, "POST", &target.path("start"))?;
+    submit_empty(
+        &target.server.host,
+        &api_change!(START_SERVER, target.server.name),
+    )?;
     wait_for_start_or_stop(target, "start")
 }
 
@@ -24,7 +27,11 @@ pub(super) fn stop(
         when_idle: idle.when_idle,
         deadline_seconds: idle.deadline,
     };
-    let answer: StartedTask = send(&target.server.host, "POST", &target.path("stop"), &form)?;
+    let answer: StartedTask = send(
+        &target.server.host,
+        &api_change!(STOP_SERVER, target.server.name),
+        &form,
+    )?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "stop");
     }
@@ -39,7 +46,11 @@ pub(super) fn stop(
 /// Restarts a server. A stopped server is just started, which needs no task.
 pub(super) fn restart(target: &ServerWaitArguments, idle: IdleArguments) -> Result<(), Failure> {
     let host = &target.server.host;
-    let answer: StartedTask = send(host, "POST", &target.path("restart"), &idle.to_request())?;
+    let answer: StartedTask = send(
+        host,
+        &api_change!(RESTART_SERVER, target.server.name),
+        &idle.to_request(),
+    )?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "start");
     }

@@ -8,7 +8,7 @@ use api_types::compute::{
 use clap::{Args, Subcommand};
 use engine_protocol::format_bytes;
 
-use super::{Amount, format_optional_bytes, resource_path, submit};
+use super::{Amount, format_optional_bytes, submit};
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
@@ -131,7 +131,7 @@ impl Quotas {
 }
 
 pub fn show(host: &Host, customer: &str, format: Format) -> Result<(), Failure> {
-    let answer: Received<CustomerQuotas> = get(host, &resource_path("partitions", customer))?;
+    let answer: Received<CustomerQuotas> = get(host, &api_path!(SHOW_CUSTOMER, customer))?;
     match format {
         Format::Text => print_customer(&answer),
         Format::Json => output::print_indented(&answer),
@@ -230,7 +230,10 @@ pub fn run_capacity(command: &Capacity) -> Result<(), Failure> {
             format: Format::Json,
             host,
         } => {
-            output::print_indented(&get::<Received<ClusterCapacity>>(host, "/capacity")?);
+            output::print_indented(&get::<Received<ClusterCapacity>>(
+                host,
+                &api_path!(SHOW_CAPACITY),
+            )?);
         }
         Capacity::Show {
             format: Format::Text,
@@ -239,7 +242,7 @@ pub fn run_capacity(command: &Capacity) -> Result<(), Failure> {
             let ClusterCapacity {
                 memory_percent,
                 hosts,
-            } = get(host, "/capacity")?;
+            } = get(host, &api_path!(SHOW_CAPACITY))?;
             HOST_TABLE.print_text(&hosts);
             println!("the servers of a host may have {memory_percent} % of its memory");
         }
@@ -249,8 +252,7 @@ pub fn run_capacity(command: &Capacity) -> Result<(), Failure> {
         } => {
             submit(
                 host,
-                "PUT",
-                "/capacity",
+                &api_change!(SET_OVERBOOKING),
                 &PutCapacity {
                     memory_percent: *memory_percent,
                 },

@@ -87,7 +87,7 @@ pub fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
     if let Some(Command::Defaults(arguments)) = command {
         return show_or_set_defaults(arguments);
     }
-    let answer: Received<Readiness> = get(&list.host, "/readiness")?;
+    let answer: Received<Readiness> = get(&list.host, &api_path!(GET_READINESS))?;
     match list.format {
         Format::Json => output::print_indented(&answer),
         Format::Text => print_readiness(&answer),
@@ -286,7 +286,7 @@ fn preview_defaults(host: &Host, form: &PutDefaults) -> Result<Received<Defaults
     ];
     get(
         host,
-        &format!("/readiness/defaults?{}", query_string(&parameters)),
+        &format!("{}?{}", api_path!(GET_DEFAULTS), query_string(&parameters)),
     )
 }
 
@@ -310,7 +310,7 @@ fn show_or_set_defaults(
     let effect = if has_no_changes || *dry_run {
         preview_defaults(host, &form)?
     } else {
-        send(host, "PUT", "/readiness/defaults", &form)?
+        send(host, &api_change!(SET_DEFAULTS), &form)?
     };
     output::merge_into_result(&effect);
     let summary = defaults_text(&SafetyDefaults {

@@ -65,7 +65,7 @@ impl Target {
             servers: job.servers.clone(),
             customer: job.customer.clone(),
         };
-        send(host, "POST", "/links/measure", &form)
+        send(host, &api_change!(MEASURE_LINK), &form)
     }
 }
 
@@ -91,7 +91,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             // exist yet, or the link may be up again by the first run.
             let measured = (!no_measure && to.to.as_deref() != Some("auto"))
                 .then(|| output::without_recording_result(|| to.measure(&job.host, &form)));
-            submit(&job.host, "POST", "/schedules", &form)?;
+            submit(&job.host, &api_change!(ADD_SCHEDULE), &form)?;
             match measured {
                 Some(Ok(link)) => {
                     output::set_result_member("link", &link);

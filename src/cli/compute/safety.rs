@@ -7,8 +7,9 @@ use api_types::compute::{
 use clap::Args;
 
 use super::server::ServerWaitArguments;
-use super::{parse_word, resource_path, schedule, short_id, text_or_empty};
+use super::{parse_word, schedule, short_id, text_or_empty};
 use crate::Failure;
+use crate::client::ChangeRequest;
 use crate::print::escape_for_terminal;
 use crate::requests::send_empty;
 
@@ -68,10 +69,13 @@ impl Safety {
     }
 }
 
-/// Runs the jobs of one kind for a server. The `verb` is replicate or backup.
-pub(super) fn run_jobs_now(target: &ServerWaitArguments, verb: &str) -> Result<(), Failure> {
+/// Runs the jobs of one kind for a server. The `request` names the kind.
+pub(super) fn run_jobs_now(
+    target: &ServerWaitArguments,
+    request: &ChangeRequest,
+) -> Result<(), Failure> {
     let host = &target.server.host;
-    let started: RunsStarted = send_empty(host, "POST", &target.path(verb))?;
+    let started: RunsStarted = send_empty(host, request)?;
     let results = started.runs.iter().map(|run| {
         if target.wait.no_wait {
             println!(
@@ -81,12 +85,7 @@ pub(super) fn run_jobs_now(target: &ServerWaitArguments, verb: &str) -> Result<(
             );
             return Ok(());
         }
-        schedule::await_run(
-            host,
-            &resource_path("schedules", &run.job),
-            &run.job,
-            &run.run,
-        )
+        schedule::await_run(host, &run.job, &run.run)
     });
     Vec::from_iter(results).into_iter().collect()
 }

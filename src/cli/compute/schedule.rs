@@ -13,8 +13,8 @@ use super::failover::{self, Failover};
 use super::tasks::{self, Wait, poll};
 use super::{
     List, NameArguments, format_millis, format_optional_bytes, format_seconds, format_time,
-    get_items, print_name_value_rows, problem_text, resource_path, short_id, submit, submit_empty,
-    text_or_empty, underscores_to_spaces,
+    get_items, print_name_value_rows, problem_text, short_id, submit, submit_empty, text_or_empty,
+    underscores_to_spaces,
 };
 use crate::address::seconds;
 use crate::print::{counted, escape_for_terminal};
@@ -216,17 +216,17 @@ pub enum Command {
 /// Runs a subcommand for jobs of one `kind`.
 pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure> {
     let change = |job: &NameArguments, form| {
+        check_kind(job, kind)?;
         submit(
             &job.host,
-            "PATCH",
-            &job_path(job, kind)?,
+            &api_change!(CHANGE_SCHEDULE, job.name),
             &PatchSchedule(form),
         )?;
         print_next_run(job, "changed")
     };
     match command {
         Command::List(List { format, host }) => {
-            let mut jobs: Vec<Received<Schedule>> = get_items(host, "/schedules")?;
+            let mut jobs: Vec<Received<Schedule>> = get_items(host, &api_path!(LIST_SCHEDULES))?;
             jobs.retain(|job| job.kind == *kind);
             match *kind == ScheduleKind::Replication {
                 true => REPLICATION_JOB_TABLE.print(&jobs, *format),
@@ -240,9 +240,13 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
             Ok(())
         }
         Command::Show { job, run, format } => {
-            show_job(&job.host, &job_path(job, kind)?, run.as_deref(), *format)
+            check_kind(job, kind)?;
+            show_job(&job.host, &job.name, run.as_deref(), *format)
         }
-        Command::Run { job, wait } => run_now(job, &job_path(job, kind)?, *wait),
+        Command::Run { job, wait } => {
+            check_kind(job, kind)?;
+            run_now(job, *wait)
+        }
         Command::Set {
             job,
             every,
@@ -279,21 +283,21 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
             },
         ),
         Command::Remove(job) => {
-            submit_empty(&job.host, "DELETE", &job_path(job, kind)?)?;
+            check_kind(job, kind)?;
+            submit_empty(&job.host, &api_change!(REMOVE_SCHEDULE, job.name))?;
             println!("removed the job {}", job.name);
             Ok(())
         }
     }
 }
 
-/// The API path of the named job. Fails if the job is not of this `kind` (replication or backup).
-fn job_path(
+/// Fails if the named job is not of this `kind` (replication or backup).
+fn check_kind(
     NameArguments { name, host }: &NameArguments,
     kind: &ScheduleKind,
-) -> Result<String, Failure> {
-    let path = resource_path("schedules", name);
-    match get::<Schedule>(host, &path)?.kind {
-        found if found == *kind => Ok(path),
+) -> Result<(), Failure> {
+    match get::<Schedule>(host, &api_path!(SHOW_SCHEDULE, name))?.kind {
+        found if found == *kind => Ok(()),
         ScheduleKind::Backup => Err(Failure::Refused(format!(
             "{name} is a backup job; use `palisade backup job`"
         ))),
@@ -307,7 +311,7 @@ pub(super) fn print_next_run(
     NameArguments { name, host }: &NameArguments,
     past_verb: &str,
 ) -> Result<(), Failure> {
-    let job: Schedule = get(host, &resource_path("schedules", name))?;
+    let job: Schedule = get(host, &api_path!(SHOW_SCHEDULE, name))?;
     output::set_result_member("job", &job);
     println!(
         "{past_verb} the job {name}: every {} to {}; next run: {}",
@@ -337,22 +341,18 @@ fn print_overlapping_jobs(job: &Schedule) {
     }
 }
 
-fn run_now(
-    NameArguments { name, host }: &NameArguments,
-    path: &str,
-    wait: Wait,
-) -> Result<(), Failure> {
-    let started: RunStarted = send_empty(host, "POST", &format!("{path}/runs"))?;
+fn run_now(NameArguments { name, host }: &NameArguments, wait: Wait) -> Result<(), Failure> {
+    let started: RunStarted = send_empty(host, &api_change!(RUN_SCHEDULE, name))?;
     let id = started.run.as_deref().unwrap_or("-");
     if wait.no_wait {
         println!("started run {} of {name}", short_id(id));
         return Ok(());
     }
-    await_run(host, path, name, id)
+    await_run(host, name, id)
 }
 
-/// Waits for the end of a run of the job at this path, and prints it.
-pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result<(), Failure> {
+/// Waits for the end of a run of the named job, and prints it.
+pub(super) fn await_run(host: &Host, name: &str, id: &str) -> Result<(), Failure> {
     let status_while_waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
         if run.state != RunState::Running {
             return (run.checking > 0).then(|| "checking the backups".to_owned().into());
@@ -372,11 +372,11 @@ pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result
             });
         Some(line.unwrap_or_default())
     };
-    let ended = poll(host, &format!("{path}/runs/{id}"), status_while_waiting)?;
+    let ended = poll(host, &api_path!(SHOW_RUN, name, id), status_while_waiting)?;
     output::set_result_member("ended_run", &ended.run);
     output::set_result_member("tasks", &ended.tasks);
     print_run(&ended.run, &ended.tasks);
-    for server in get::<Schedule>(host, path)?.at_site {
+    for server in get::<Schedule>(host, &api_path!(SHOW_SCHEDULE, name))?.at_site {
         println!(
             "{} is left out: a site runs it, so its data here is outdated",
             escape_for_terminal(&server)
@@ -407,14 +407,14 @@ struct ShownJob<'a> {
     tasks: &'a [Received<Task>],
 }
 
-fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Result<(), Failure> {
-    let job: Received<Schedule> = get(host, path)?;
-    let runs: Vec<Received<Run>> = get_items(host, &format!("{path}/runs"))?;
+fn show_job(host: &Host, name: &str, run: Option<&str>, format: Format) -> Result<(), Failure> {
+    let job: Received<Schedule> = get(host, &api_path!(SHOW_SCHEDULE, name))?;
+    let runs: Vec<Received<Run>> = get_items(host, &api_path!(LIST_RUNS, name))?;
     let newest = runs
         .iter()
         .find(|run| run.state != RunState::Skipped)
         .map(|run| run.id.as_str());
-    let fetch = |run| get::<ChosenRun>(host, &format!("{path}{}", resource_path("runs", run)));
+    let fetch = |run: &str| get::<ChosenRun>(host, &api_path!(SHOW_RUN, name, run));
     let chosen = run.or(newest).map(fetch).transpose()?;
     if format == Format::Json {
         let tasks = chosen.map(|chosen| chosen.tasks).unwrap_or_default();

@@ -19,11 +19,11 @@ use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
     NameArguments, addresses, archives, calls, copy, deleted, display, exec, forwards, image,
-    listing, logs, metrics, move_warnings, parse_size, parse_word, ports, power, resource_path,
-    snapshots, submit, submit_empty, switch, test_call,
+    listing, logs, metrics, move_warnings, parse_size, parse_word, ports, power, snapshots, submit,
+    submit_empty, switch, test_call,
 };
 use crate::address::seconds;
-use crate::client::parse_non_empty;
+use crate::client::{ChangeRequest, parse_non_empty};
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get, send};
 use crate::{Failure, Format, output, secret};
@@ -460,7 +460,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             format,
             server: NameArguments { name, host },
         } => {
-            let server: Received<ServerWithUsage> = get(host, &resource_path("vps", name))?;
+            let server: Received<ServerWithUsage> = get(host, &api_path!(SHOW_SERVER, name))?;
             match format {
                 Format::Text => display::print_server_details(
                     &server,
@@ -485,7 +485,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 name: Some(new.clone()),
                 ..PatchServer::default()
             };
-            submit(host, "PATCH", &resource_path("vps", name), &form)?;
+            submit(host, &api_change!(CHANGE_SERVER, name), &form)?;
             println!("{name} is now called {new}");
             Ok(())
         }
@@ -503,16 +503,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 mac: mac.clone(),
                 live: *live,
             };
-            submit(
-                host,
-                "PUT",
-                &format!("{}/mac", resource_path("vps", name)),
-                &form,
-            )?;
+            submit(host, &api_change!(SET_SERVER_MAC, name), &form)?;
             let server = if *live {
                 display::wait_until_settled(host, name)?
             } else {
-                get(host, &resource_path("vps", name))?
+                get(host, &api_path!(SHOW_SERVER, name))?
             };
             output::push("servers", &server);
             println!(
@@ -532,12 +527,14 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Console(server) => exec::run_session(server, Default::default()),
         Command::Password(server) => set_password(server),
         Command::Eject(server) => eject(server),
-        Command::Copy(servers) => {
-            servers.for_each_server(|target| safety::run_jobs_now(target, "replicate"))
-        }
-        Command::Backup(servers) => {
-            servers.for_each_server(|target| safety::run_jobs_now(target, "backup"))
-        }
+        Command::Copy(servers) => servers.for_each_server(|target| {
+            let request = api_change!(REPLICATE_SERVER, target.server.name);
+            safety::run_jobs_now(target, &request)
+        }),
+        Command::Backup(servers) => servers.for_each_server(|target| {
+            let request = api_change!(BACK_UP_SERVER, target.server.name);
+            safety::run_jobs_now(target, &request)
+        }),
         Command::Logs { server, follow } => logs::run(server, *follow),
         Command::Phones {
             server,
@@ -560,21 +557,14 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl ServerWaitArguments {
-    /// The API path of a resource that belongs to this server.
-    pub(super) fn path(&self, rest: &str) -> String {
-        format!("{}/{rest}", resource_path("vps", &self.server.name))
-    }
-
     /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
     pub(super) fn run_task(
         &self,
-        verb: &str,
+        request: &ChangeRequest,
         form: &impl Serialize,
     ) -> Result<Option<Task>, Failure> {
-        self.wait.wait_for_task(
-            &self.server.host,
-            &send(&self.server.host, "POST", &self.path(verb), form)?,
-        )
+        self.wait
+            .wait_for_task(&self.server.host, &send(&self.server.host, request, form)?)
     }
 }
 
@@ -641,7 +631,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
     } = &arguments.target;
     let form = arguments.form()?;
     move_warnings::confirm_new_server(host, &form)?;
-    let created: ServerCreated = send(host, "POST", "/vps", &form)?;
+    let created: ServerCreated = send(host, &api_change!(CREATE_SERVER), &form)?;
     let task = wait.wait_for_task(host, &created.started)?;
     let started = task.map_or(Ok(()), |task| display::wait_and_print_location(host, &task));
     // Print the accounts first: the server exists even if it does not start, and its passwords are
@@ -656,11 +646,10 @@ fn create(arguments: &Create) -> Result<(), Failure> {
 }
 
 fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
-    let path = format!("{}/root-password", resource_path("vps", name));
+    let request = api_change!(SET_SERVER_ROOT_PASSWORD, name);
     submit(
         host,
-        "PUT",
-        &path,
+        &request,
         &PutServerRootPassword {
             root_password: secret::read_password()?,
         },
@@ -671,13 +660,17 @@ fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Fail
 }
 
 fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
-    let path = resource_path("vps", name);
-    let Some(iso) = get::<Server>(host, &format!("{path}?usage=false"))?.iso else {
+    let Some(iso) = get::<Server>(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+    )?
+    .iso
+    else {
         output::set_result_member("ejected", &None::<String>);
         println!("{name} has no ISO");
         return Ok(());
     };
-    submit_empty(host, "POST", &format!("{path}/eject"))?;
+    submit_empty(host, &api_change!(EJECT_SERVER_ISO, name))?;
     display::wait_until_settled(host, name)?;
     output::set_result_member("ejected", &iso);
     println!("ejected {} from {name}", escape_for_terminal(&iso));
@@ -764,7 +757,7 @@ fn clone_server(
         start: no_start.then_some(false),
         with_trunks: *with_trunks,
     };
-    let task = target.run_task("clone", &form)?;
+    let task = target.run_task(&api_change!(CLONE_SERVER, target.server.name), &form)?;
     task.map_or(Ok(()), |task| {
         display::wait_and_print_location(&target.server.host, &task)
     })
@@ -839,12 +832,13 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
         safety,
         ..
     } = set;
-    let path = resource_path("vps", name);
-    let read_path = format!("{path}?usage=false");
-    let _: serde::de::IgnoredAny =
-        crate::requests::read_modify_write(host, &read_path, "PATCH", &path, |present| {
-            settings_form(set, present)
-        })?;
+    let read_path = format!("{}?usage=false", api_path!(SHOW_SERVER, name));
+    let _: serde::de::IgnoredAny = crate::requests::read_modify_write(
+        host,
+        &read_path,
+        &api_change!(CHANGE_SERVER, name),
+        |present| settings_form(set, present),
+    )?;
     let affects_engine = [
         changes.memory.is_some(),
         changes.cpus.is_some(),

@@ -8,7 +8,7 @@ use api_types::compute::{
 use clap::Args;
 use log_format::event::HealthCheckSetting;
 
-use super::{NameArguments, format_time, is_on, resource_path};
+use super::{NameArguments, format_time, is_on};
 use crate::print::{counted, escape_for_terminal, or_dash};
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
@@ -110,7 +110,7 @@ pub(super) fn list_phones(
     only_failing: bool,
     format: Format,
 ) -> Result<(), Failure> {
-    let path = format!("{}/phones", resource_path("vps", name));
+    let path = api_path!(LIST_SERVER_PHONES, name);
     let first_page = get::<PhoneList>(host, &format!("{path}?per=1"))?;
     if only_failing {
         FAILING_TABLE.print(

@@ -8,7 +8,7 @@ use api_types::compute::{
 };
 use clap::{ArgGroup, Args, Subcommand};
 
-use super::{List, format_time, parse_size_or_zero, resource_path, submit, submit_empty};
+use super::{List, format_time, parse_size_or_zero, submit, submit_empty};
 use crate::client::parse_non_empty;
 use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get, send, send_empty};
@@ -90,12 +90,6 @@ pub struct SiteArguments {
     host: Host,
 }
 
-impl SiteArguments {
-    fn path(&self) -> String {
-        resource_path("sites", &self.name)
-    }
-}
-
 /// What a site grants a source.
 #[derive(Args)]
 #[group(skip)]
@@ -137,7 +131,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 name: name.clone(),
                 invitation: secret::read("invitation", None)?,
             };
-            submit(host, "POST", "/sites", &form)?;
+            submit(host, &api_change!(ADD_SITE), &form)?;
             println!(
                 "paired with the site {name}; `palisade replication add JOB --to-site {name} --every 4h` \
                  replicates there"
@@ -145,7 +139,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::List(List { format, host }) => display::print_sites(host, *format)?,
         Command::Show { site, format } => {
-            let found: Received<Site> = get(&site.host, &site.path())?;
+            let found: Received<Site> = get(&site.host, &api_path!(SHOW_SITE, site.name))?;
             match format {
                 Format::Text => display::print_site(&found),
                 Format::Json => output::print_indented(&found),
@@ -156,8 +150,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 quota_bytes: policy.quota,
                 keep_days: policy.keep_days,
             };
-            submit(&site.host, "PATCH", &site.path(), &form)?;
-            let changed: Site = get(&site.host, &site.path())?;
+            submit(&site.host, &api_change!(CHANGE_SOURCE, site.name), &form)?;
+            let changed: Site = get(&site.host, &api_path!(SHOW_SITE, site.name))?;
             output::set_result_member("site", &changed);
             let used = display::format_space_used(changed.used_bytes, changed.quota_bytes);
             let keeps = display::format_retention(&changed);
@@ -176,8 +170,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Servers(command) => servers::run(command)?,
         Command::Remove { site, with_points } => {
             let name = &site.name;
-            let path = format!("{}?with_points={with_points}", site.path());
-            match send_empty::<SiteRemoval>(&site.host, "DELETE", &path)?.points_kept {
+            let request = api_change!(REMOVE_SITE, site.name)
+                .with_query(&format!("with_points={with_points}"));
+            match send_empty::<SiteRemoval>(&site.host, &request)?.points_kept {
                 0 => println!("removed the site {name}"),
                 kept_count => println!(
                     "{name} can no longer replicate here; it stays listed with {}, until \
@@ -207,7 +202,7 @@ fn invite(
         host: on.clone(),
         address: address.clone(),
     };
-    let created: SiteInvitation = send(host, "POST", "/site-invitations", &form)?;
+    let created: SiteInvitation = send(host, &api_change!(INVITE_SOURCE), &form)?;
     crate::print::secret(format_args!("{}", escape_for_terminal(&created.invitation)));
     let until = created
         .valid_until
@@ -222,22 +217,21 @@ fn invite(
 
 fn map_network(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Failure> {
     let name = &site.name;
-    let path = site.path() + &resource_path("networks", network);
+
     match to {
         Some(to) => {
             submit(
                 &site.host,
-                "PUT",
-                &path,
+                &api_change!(MAP_SITE_NETWORK, name, network),
                 &PutSiteNetwork { to: to.to_owned() },
             )?;
             println!("after a takeover, the servers in {network} of {name} run in {to}");
         }
         None => {
-            submit_empty(&site.host, "DELETE", &path)?;
+            submit_empty(&site.host, &api_change!(UNMAP_SITE_NETWORK, name, network))?;
             println!("no network stands for {network} of {name} now");
         }
     }
-    display::print_required_actions(&get(&site.host, &site.path())?);
+    display::print_required_actions(&get(&site.host, &api_path!(SHOW_SITE, site.name))?);
     Ok(())
 }

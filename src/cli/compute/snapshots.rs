@@ -7,7 +7,7 @@ use clap::Subcommand;
 
 use super::server::ServerWaitArguments;
 use super::{NameArguments, display, submit_empty, tasks, text_or_empty};
-use crate::client::{parse_non_empty, percent_encoded};
+use crate::client::parse_non_empty;
 use crate::{Failure, Host};
 
 #[derive(Subcommand)]
@@ -48,11 +48,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             remove: true,
         } => {
             let NameArguments { name, host } = &target.server;
-            submit_empty(
-                host,
-                "DELETE",
-                &target.path(&format!("snapshots/{}", percent_encoded(label))),
-            )?;
+            submit_empty(host, &api_change!(REMOVE_SERVER_SNAPSHOT, name, label))?;
             println!("removed the snapshot {label} of {name}");
         }
         Command::Snapshot {
@@ -62,7 +58,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         } => {
             if target
                 .run_task(
-                    "snapshots",
+                    &api_change!(TAKE_SERVER_SNAPSHOT, target.server.name),
                     &PostServerSnapshot {
                         label: label.clone(),
                     },
@@ -74,9 +70,10 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Rollback { target, label, yes } => {
             confirm_rollback(&target.server.name, label, *yes)?;
-            if let Some(task) =
-                target.run_task("rollback", &PostServerRollback { to: label.clone() })?
-            {
+            if let Some(task) = target.run_task(
+                &api_change!(ROLL_SERVER_BACK, target.server.name),
+                &PostServerRollback { to: label.clone() },
+            )? {
                 print_rollback(&target.server.host, &task)?;
             }
         }

@@ -26,7 +26,7 @@ use super::adoption::{self, Adopt};
 use super::tasks::Wait;
 use super::{
     List, NameArguments, WithItems, format_missing_prerequisite, format_optional_bytes, get_items,
-    parse_size, parse_word, resource_path,
+    parse_size, parse_word,
 };
 use crate::client::{parse_non_empty, percent_encoded};
 use crate::print::escape_for_terminal;
@@ -212,7 +212,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 host: on.clone(),
                 loop_bytes: *to,
             };
-            let started = send(host, "PATCH", &resource_path("storage/pools", pool), &form)?;
+            let started = send(host, &api_change!(GROW_POOL, pool), &form)?;
             wait_and_print(
                 &WAIT,
                 host,
@@ -224,8 +224,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             pool: PoolArguments { pool, on, host },
             wait,
         } => {
-            let path = resource_path("storage/pools", pool) + "/scrub";
-            let started = send(host, "POST", &path, &PostPoolScrub { host: on.clone() })?;
+            let request = api_change!(SCRUB_POOL, pool);
+            let started = send(host, &request, &PostPoolScrub { host: on.clone() })?;
             wait_and_print(wait, host, &started, &format!("scrubbed the pool {pool}"))
         }
         Command::Replace {
@@ -239,12 +239,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 old_disk: old.clone(),
                 new_disk: new.clone(),
             };
-            let started = send(
-                host,
-                "POST",
-                &(resource_path("storage/pools", pool) + "/replace"),
-                &form,
-            )?;
+            let started = send(host, &api_change!(REPLACE_POOL_DISK, pool), &form)?;
             wait_and_print(
                 wait,
                 host,
@@ -255,17 +250,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Remove(PoolArguments { pool, on, host }) => {
             let query = on
                 .as_ref()
-                .map(|name| format!("?host={}", percent_encoded(name)))
+                .map(|name| format!("host={}", percent_encoded(name)))
                 .unwrap_or_default();
-            let started = send_empty(
-                host,
-                "DELETE",
-                &(resource_path("storage/pools", pool) + &query),
-            )?;
+            let started = send_empty(host, &api_change!(REMOVE_POOL, pool).with_query(&query))?;
             wait_and_print(&WAIT, host, &started, &format!("removed the pool {pool}"))
         }
         Command::List(List { format, host }) => {
-            let hosts: Vec<HostWithPools> = get_items(host, "/storage")?;
+            let hosts: Vec<HostWithPools> = get_items(host, &api_path!(LIST_STORAGE))?;
             let pools = hosts.iter().flat_map(|row| {
                 row.pools.iter().map(|pool| {
                     PoolOfHost {
@@ -290,13 +281,17 @@ pub fn run_templates(command: &Templates) -> Result<(), Failure> {
     match command {
         Templates::List(list) => list_templates(list),
         Templates::Show(NameArguments { name, host }) => TEMPLATE_TABLE
-            .print_named(get_items(host, "/templates")?, "template", name)
+            .print_named(
+                get_items(host, &api_path!(LIST_TEMPLATES))?,
+                "template",
+                name,
+            )
             .map(drop),
     }
 }
 
 fn list_templates(List { format, host }: &List) -> Result<(), Failure> {
-    let catalogue: WithItems<Template, TemplateList> = get(host, "/templates")?;
+    let catalogue: WithItems<Template, TemplateList> = get(host, &api_path!(LIST_TEMPLATES))?;
     TEMPLATE_TABLE.print(&catalogue.items, *format);
     if *format == Format::Text
         && let Some(missing) = catalogue.rest.missing
@@ -370,8 +365,7 @@ fn init(
         host: on.clone(),
         ..ceph.to_pool_request()?
     };
-    let Some(task) = WAIT.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)?
-    else {
+    let Some(task) = WAIT.wait_for_task(host, &send(host, &api_change!(MAKE_POOL), &form)?)? else {
         return Ok(());
     };
     println!(
@@ -379,7 +373,7 @@ fn init(
         escape_for_terminal(&task.pool),
         escape_for_terminal(&task.host.name)
     );
-    let hosts: Vec<HostStorage> = get_items(host, "/storage")?;
+    let hosts: Vec<HostStorage> = get_items(host, &api_path!(LIST_STORAGE))?;
     let row = hosts
         .into_iter()
         .find(|row| row.host == task.host)

@@ -12,10 +12,8 @@ use super::idle::{self, IdleArguments};
 use super::multiple_servers::ServerListArguments;
 use super::server::ServerWaitArguments;
 use super::tasks::Wait;
-use super::{
-    List, display, move_warnings, resource_path, submit_empty, tasks, text_or_empty, whole_host,
-};
-use crate::client::parse_non_empty;
+use super::{List, display, move_warnings, submit_empty, tasks, text_or_empty, whole_host};
+use crate::client::{ChangeRequest, parse_non_empty};
 use crate::print::escape_for_terminal;
 use crate::requests::{get, send};
 use crate::table::all_pages;
@@ -122,12 +120,17 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             remove,
             list: List { format, host },
         } => {
-            let path = resource_path("vps", name);
-            remove.iter().try_for_each(|point| {
-                submit_empty(host, "DELETE", &resource_path("points", point))
-            })?;
-            display::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
-            let server: Server = get(host, &format!("{path}?usage=false"))?;
+            remove
+                .iter()
+                .try_for_each(|point| submit_empty(host, &api_change!(REMOVE_POINT, point)))?;
+            display::POINT_TABLE.print(
+                &all_pages(host, &api_path!(LIST_SERVER_POINTS, name), "")?,
+                *format,
+            );
+            let server: Server = get(
+                host,
+                &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+            )?;
             if *format == Format::Text
                 && let Some(recovery) = &server.recovery
             {
@@ -157,7 +160,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 deadline_seconds,
             };
             servers.for_each_server(|ServerWaitArguments { server, wait }| {
-                move_to_other_host(&server.host, &server.name, "move", &form, *wait)
+                let request = api_change!(MOVE_SERVER, server.name);
+                move_to_other_host(&server.host, &server.name, &request, &form, *wait)
             })
         }
         Command::Failback {
@@ -165,7 +169,14 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             idle,
             caller: HostAndWait { host, wait },
             ..
-        } => whole_host::run(host, source_host, "failback", &idle.to_request(), *wait),
+        } => whole_host::run(
+            host,
+            source_host,
+            &api_change!(FAIL_BACK_HOST, source_host),
+            "failback",
+            &idle.to_request(),
+            *wait,
+        ),
         Command::Failback {
             name,
             idle,
@@ -173,7 +184,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             ..
         } => {
             let name = name.as_deref().unwrap_or_default();
-            move_to_other_host(host, name, "failback", &idle.to_request(), *wait)
+            let request = api_change!(FAIL_BACK_SERVER, name);
+            move_to_other_host(host, name, &request, &idle.to_request(), *wait)
         }
         Command::Takeover {
             all_of: Some(source_host),
@@ -189,7 +201,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 reason: reason.clone().unwrap_or_default(),
             };
             move_warnings::confirm_moves_from_host(host, source_host)?;
-            whole_host::run(host, source_host, "takeover", &form, *wait)
+            let request = api_change!(TAKE_OVER_HOST, source_host);
+            whole_host::run(host, source_host, &request, "takeover", &form, *wait)
         }
         Command::Takeover {
             name,
@@ -209,7 +222,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             take_over(host, name.as_deref().unwrap_or_default(), &form, *wait)
         }
         Command::Drill { target, on } => {
-            if let Some(task) = &target.run_task("drill", &PostServerTarget { to: on.clone() })? {
+            let request = api_change!(DRILL_SERVER, target.server.name);
+            if let Some(task) = &target.run_task(&request, &PostServerTarget { to: on.clone() })? {
                 print_restore_test_result(task);
             }
             Ok(())
@@ -220,17 +234,12 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 fn move_to_other_host(
     host: &Host,
     name: &str,
-    verb: &str,
+    request: &ChangeRequest,
     form: &impl Serialize,
     wait: Wait,
 ) -> Result<(), Failure> {
     move_warnings::confirm_server_move(host, name)?;
-    let started = send(
-        host,
-        "POST",
-        &format!("{}/{verb}", resource_path("vps", name)),
-        form,
-    )?;
+    let started = send(host, request, form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else {
         return Ok(());
     };
@@ -252,15 +261,10 @@ fn take_over(
     wait: Wait,
 ) -> Result<(), Failure> {
     move_warnings::confirm_server_move(host, name)?;
-    let started: StartedTask = send(
-        host,
-        "POST",
-        &format!("{}/takeover", resource_path("vps", name)),
-        form,
-    )?;
+    let started: StartedTask = send(host, &api_change!(TAKE_OVER_SERVER, name), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else {
         let id = started.task.unwrap_or_default();
-        let task = get(host, &resource_path("vps-tasks", &id)).ok();
+        let task = get(host, &api_path!(SHOW_TASK, id)).ok();
         if let Some(wait) = &task.as_ref().and_then(tasks::format_long_wait) {
             eprintln!("{wait}");
         }
@@ -284,7 +288,10 @@ fn take_over(
         _ if task.address.is_none() => {}
         _ => println!("it has the MAC address of its recovery point"),
     }
-    let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+    let server: Server = get(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+    )?;
     let name = escape_for_terminal(&server.name);
     println!("to go back with all new data: palisade server failback {name}");
     if let Some(hosts) = display::format_replica_hosts(&server) {

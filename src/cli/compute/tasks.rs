@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use super::{
     List, format_millis, format_optional_bytes, format_time, get_items, idle, list_for_servers,
-    print_name_value_rows, problem_text, resource_path, short_id, submit_empty, text_or_empty,
+    print_name_value_rows, problem_text, short_id, submit_empty, text_or_empty,
     underscores_to_spaces,
 };
 use crate::client::parse_non_empty;
@@ -121,31 +121,27 @@ pub fn run(
             let tasks = list_for_servers(servers, |server_filter| {
                 get_items(
                     &list.host,
-                    &format!("/vps-tasks?per={limit}{server_filter}"),
+                    &format!("{}?per={limit}{server_filter}", api_path!(LIST_TASKS)),
                 )
             })?;
             TABLE.print(&tasks, list.format);
         }
         Some(Command::Show(TaskArguments { id, host })) => {
-            show(&get(host, &resource_path("vps-tasks", id))?)
+            show(&get(host, &api_path!(SHOW_TASK, id))?)
         }
         Some(Command::Wait(TaskArguments { id, host })) => {
             let result = output::without_recording_result(|| wait_until_task_ends(host, id));
             // Print the task as JSON even if it has failed, so that scripts can inspect it.
             if result.is_err()
                 && output::is_json()
-                && let Ok(task) = &get(host, &resource_path("vps-tasks", id))
+                && let Ok(task) = &get(host, &api_path!(SHOW_TASK, id))
             {
                 show(task);
             }
             show(&result?);
         }
         Some(Command::Cancel(TaskArguments { id, host })) => {
-            submit_empty(
-                host,
-                "POST",
-                &format!("{}/cancel", resource_path("vps-tasks", id)),
-            )?;
+            submit_empty(host, &api_change!(CANCEL_TASK, id))?;
             println!("cancelled task {id}; what it has made is being removed");
         }
     }
@@ -393,7 +389,7 @@ pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failur
         (task.state == TaskState::Running)
             .then(|| Status::for_task(&format!("task {}", short_id(&task.id)), task))
     };
-    let task = poll(host, &resource_path("vps-tasks", id), status_while_waiting)?;
+    let task = poll(host, &api_path!(SHOW_TASK, id), status_while_waiting)?;
     output::push("tasks", &task);
     update_task_in_result(&task);
     require_success(&task).map(|()| task)

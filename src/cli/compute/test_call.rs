@@ -3,7 +3,7 @@
 use api_types::compute::{PutServerTestCall, Server, ServerTestCalls, TestCall, TestCallMode};
 use clap::Args;
 
-use super::{NameArguments, format_time, print_name_value_rows, resource_path, submit};
+use super::{NameArguments, format_time, print_name_value_rows, submit};
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get, send_empty};
 use crate::{Failure, Host, output, secret};
@@ -54,14 +54,10 @@ impl Arguments {
     }
 }
 
-fn path_of(name: &str) -> String {
-    resource_path("vps", name) + "/test-call"
-}
-
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let NameArguments { name, host } = &arguments.server;
     if let Some(form) = arguments.form()? {
-        submit(host, "PUT", &path_of(name), &form)?;
+        submit(host, &api_change!(SET_SERVER_TEST_CALL, name), &form)?;
         output::set_result_member("mode", &form.mode);
         if arguments.off {
             println!("{name} gets no test calls, so none can roll an update back");
@@ -69,7 +65,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         println!("{name} has the account for its test calls");
     }
-    let call: Received<TestCall> = send_empty(host, "POST", &path_of(name))?;
+    let call: Received<TestCall> = send_empty(host, &api_change!(MAKE_SERVER_TEST_CALL, name))?;
     output::merge_into_result(&call);
     print_name_value_rows(&stat_rows(&call));
     if !call.works {
@@ -118,7 +114,8 @@ fn stat_rows(call: &TestCall) -> Vec<(&'static str, String)> {
 
 /// The rows of `server show` about test calls; none if the host is too old to have them.
 pub(super) fn rows(host: &Host, server: &Server) -> Vec<(&'static str, String)> {
-    let Ok(calls) = get::<ServerTestCalls>(host, &path_of(&server.id)) else {
+    let Ok(calls) = get::<ServerTestCalls>(host, &api_path!(SHOW_SERVER_TEST_CALLS, server.id))
+    else {
         return Vec::new();
     };
     let describe = |call: TestCall| {

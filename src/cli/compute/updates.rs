@@ -10,15 +10,15 @@ use api_types::compute::{
     UpdateOutput,
 };
 use clap::{ArgGroup, Args};
-use projections::decide::{MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
+use projections::tasks::{MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
 
 use super::idle::parse_deadline;
 use super::tasks::{Status, poll};
 use super::{
-    appended_parameters, format_time, get_items, problem_text, resource_path, short_id,
-    submit_empty, text_or_empty, underscores_to_spaces,
+    appended_parameters, format_time, get_items, problem_text, short_id, submit_empty,
+    text_or_empty, underscores_to_spaces,
 };
-use crate::client::{parse_non_empty, percent_encoded};
+use crate::client::parse_non_empty;
 use crate::print::{counted, escape_for_terminal};
 use crate::progress::clear_status_line;
 use crate::requests::{get, send};
@@ -133,7 +133,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         timeout_seconds: *timeout,
         ..PostServerBatch::default()
     };
-    let batch: Batch = send(host, "POST", "/vps-batches", &form)?;
+    let batch: Batch = send(host, &api_change!(ORDER_BATCH), &form)?;
     let id = short_id(&batch.id);
     let servers = counted(batch.total as u64, "server", "servers");
     println!(
@@ -157,7 +157,10 @@ fn switched_on_server_ids(
     let filter =
         appended_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
     let ids = |query: &str| {
-        let names: List<ServerName> = get(host, &format!("/vps-names?{query}{filter}"))?;
+        let names: List<ServerName> = get(
+            host,
+            &format!("{}?{query}{filter}", api_path!(LIST_SERVER_NAMES)),
+        )?;
         Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|name| name.id)))
     };
     let mut servers = ids("sort=name")?;
@@ -186,7 +189,7 @@ pub(super) fn show(
     }: &Show,
 ) -> Result<(), Failure> {
     let Some(id) = id else {
-        let mut batches: Vec<Received<Batch>> = get_items(&list.host, "/vps-batches")?;
+        let mut batches: Vec<Received<Batch>> = get_items(&list.host, &api_path!(LIST_BATCHES))?;
         batches.retain(|batch| batch.action == BatchAction::Update);
         TABLE.print(&batches, list.format);
         return Ok(());
@@ -204,11 +207,7 @@ pub(super) fn show(
         return Ok(());
     }
     if *cancel {
-        submit_empty(
-            &list.host,
-            "POST",
-            &format!("{}/cancel", resource_path("vps-batches", id)),
-        )?;
+        submit_empty(&list.host, &api_change!(CANCEL_BATCH, id))?;
         println!("no further server is updated; those at work finish");
         return Ok(());
     }
@@ -216,19 +215,12 @@ pub(super) fn show(
 }
 
 fn fetch_output(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Failure> {
-    get(
-        host,
-        &format!(
-            "{}/outputs/{}",
-            resource_path("vps-batches", batch),
-            percent_encoded(server)
-        ),
-    )
+    get(host, &api_path!(SHOW_UPDATE_OUTPUT, batch, server))
 }
 
 /// Prints each server as its update ends. Fails unless all are updated.
 fn follow_batch(host: &Host, id: &str) -> Result<(), Failure> {
-    let path = format!("{}?per={ROWS_PER_PAGE}", resource_path("vps-batches", id));
+    let path = format!("{}?per={ROWS_PER_PAGE}", api_path!(SHOW_BATCH, id));
     let mut printed = BTreeSet::new();
     let rows_of = |batch: &Batch| {
         let later_pages = (2..=batch.total.div_ceil(ROWS_PER_PAGE))

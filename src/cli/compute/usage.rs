@@ -114,8 +114,7 @@ pub fn run(
         output::without_recording_result(|| {
             submit(
                 host,
-                "PUT",
-                "/usage/time-zone",
+                &api_change!(SET_USAGE_TIME_ZONE),
                 &PutUsageTimeZone { time_zone },
             )
         })?;
@@ -124,7 +123,7 @@ pub fn run(
         ("partition", customer.as_deref()),
         ("month", month.as_deref()),
     ]);
-    let answer: Received<WithServers> = get(host, &format!("/usage?{query}"))?;
+    let answer: Received<WithServers> = get(host, &format!("{}?{query}", api_path!(SHOW_USAGE)))?;
     let servers = answer.servers.iter().map(|row| row.typed.clone()).collect();
     let usage = MonthUsage {
         servers,

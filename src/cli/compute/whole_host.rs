@@ -11,14 +11,15 @@ use serde::Serialize;
 
 use super::idle::OVERDUE_NOTE;
 use super::tasks::{self, PrintedWaits, Wait, poll};
-use super::{display, resource_path, short_id};
+use super::{display, short_id};
+use crate::client::ChangeRequest;
 use crate::print::escape_for_terminal;
 use crate::requests::{get, send};
 use crate::{Failure, Host, output};
 
-/// The path of the task list, in which running tasks come first. A task that is not on this page is
-/// fetched separately.
-const TASK_LIST: &str = "/vps-tasks?per=200";
+/// The query of the task list, in which running tasks come first. A task that is not on this page
+/// is fetched separately.
+const TASK_QUERY: &str = "per=200";
 /// The codes with which a failback is refused while a host that has just started does not answer
 /// yet.
 const NOT_BACK_YET: [ProblemCode; 2] = [ProblemCode::HostInactive, ProblemCode::HostNotReady];
@@ -30,11 +31,11 @@ const FAILBACK_PAUSE: Duration = Duration::from_secs(1);
 pub(super) fn run(
     host: &Host,
     source_host: &str,
+    request: &ChangeRequest,
     verb: &str,
     form: &impl Serialize,
     wait: Wait,
 ) -> Result<(), Failure> {
-    let path = format!("{}/{verb}", resource_path("hosts", source_host));
     let source_host = escape_for_terminal(source_host);
     let is_takeover = verb == "takeover";
     let repeats = if is_takeover || wait.no_wait {
@@ -42,7 +43,7 @@ pub(super) fn run(
     } else {
         FAILBACK_REPEATS
     };
-    let HostTasksStarted { mut tasks, skipped } = start_tasks(host, &path, form, repeats)?;
+    let HostTasksStarted { mut tasks, skipped } = start_tasks(host, request, form, repeats)?;
     output::set_result_member("tasks", &tasks);
     if tasks.is_empty() && skipped.is_empty() {
         println!(
@@ -131,11 +132,11 @@ fn is_not_back_yet(server: &SkippedServer) -> bool {
 )]
 fn start_tasks(
     host: &Host,
-    path: &str,
+    change: &ChangeRequest,
     form: &impl Serialize,
     repeats: u32,
 ) -> Result<HostTasksStarted, Failure> {
-    let request = || send::<HostTasksStarted>(host, "POST", path, form);
+    let request = || send::<HostTasksStarted>(host, change, form);
     let mut started = request()?;
     let mut printed_waits = PrintedWaits::default();
     for _ in 0..repeats {
@@ -149,7 +150,10 @@ fn start_tasks(
         let cause =
             escape_for_terminal(refused_server.detail.split("; ").next().unwrap_or_default());
         let seconds = (FAILBACK_PAUSE * repeats).as_secs();
-        printed_waits.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
+        printed_waits.print_once(
+            &change.path,
+            &format!("{cause}; waiting up to {seconds} s for it"),
+        );
         std::thread::sleep(FAILBACK_PAUSE);
         let HostTasksStarted { mut tasks, skipped } = request()?;
         // Skip known tasks, since each answer lists a running move again.
@@ -164,7 +168,8 @@ fn start_tasks(
 fn wait_for_all(host: &Host, awaited_tasks: &mut [Task]) -> Result<(), Failure> {
     let mut printed_waits = PrintedWaits::default();
     let mut fatal_failure = None;
-    poll(host, TASK_LIST, |page: &List<Task>| {
+    let path = format!("{}?{TASK_QUERY}", api_path!(LIST_TASKS));
+    poll(host, &path, |page: &List<Task>| {
         for task in awaited_tasks
             .iter_mut()
             .filter(|task| task.state == TaskState::Running)
@@ -174,7 +179,7 @@ fn wait_for_all(host: &Host, awaited_tasks: &mut [Task]) -> Result<(), Failure> 
                 .iter()
                 .find(|listed| listed.id == task.id)
                 .cloned();
-            match listed.map_or_else(|| get(host, &resource_path("vps-tasks", &task.id)), Ok) {
+            match listed.map_or_else(|| get(host, &api_path!(SHOW_TASK, task.id)), Ok) {
                 Ok(newer) => *task = newer,
                 Err(Failure::Failed(_) | Failure::NoLeader) => {}
                 Err(failure) => fatal_failure = Some(failure),

@@ -5,7 +5,7 @@ use clap::Args;
 use log_format::event::Rule;
 
 use super::{
-    PATH, apply_preset, format_port_range, join_or_none, parse_preset, parse_rule, parse_rule_mode,
+    apply_preset, format_port_range, join_or_none, parse_preset, parse_rule, parse_rule_mode,
     set_countries, set_rule_mode, set_webhook,
 };
 use crate::address::seconds;
@@ -64,7 +64,12 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
             .split_first()
         {
             Some((policy, countries)) if ["off", "allow", "deny"].contains(&policy.as_str()) => {
-                set_countries(host, PATH, policy, countries)
+                set_countries(
+                    host,
+                    &api_change!(PATCH_FIREWALL_SETTINGS),
+                    policy,
+                    countries,
+                )
             }
             Some(_) | None => Err(invalid_value(
                 "write off, or allow or deny with countries, as in deny CN RU".to_owned(),
@@ -72,7 +77,8 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
         },
         _ => {
             let (patch, value_text) = parse_setting(&name, value).map_err(refuse)?;
-            let answer: SettingsChanged = requests::send(host, "PATCH", PATH, &patch)?;
+            let answer: SettingsChanged =
+                requests::send(host, &api_change!(PATCH_FIREWALL_SETTINGS), &patch)?;
             println!("{name}: {value_text} (version {})", answer.version);
             Ok(())
         }

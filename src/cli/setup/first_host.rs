@@ -11,7 +11,7 @@ use api_types::cluster::{
 use api_types::compute::{
     Dataset, DatasetWritten, PostDataset, PostServerNetwork, PutDefaults, Readiness, ServerNetwork,
 };
-use projections::decide::Calendar;
+use projections::common::Calendar;
 use serde::de::IgnoredAny;
 
 use super::arguments::{SetupOptions, unless_none};
@@ -110,7 +110,9 @@ impl Steps<'_> {
 
     fn set_up_network(&mut self, bridge: &Bridge) -> Result<(), Failure> {
         let option = ("--server-addresses", &self.given.server_addresses);
-        if let Some(network) = all_pages::<ServerNetwork>(self.host, "/networks", "")?.first() {
+        if let Some(network) =
+            all_pages::<ServerNetwork>(self.host, &api_path!(LIST_NETWORKS), "")?.first()
+        {
             return print_setting_kept(
                 option.1,
                 &format!("the network {}", network.name),
@@ -143,7 +145,7 @@ impl Steps<'_> {
             give: Some(assignable_range),
             ..PostServerNetwork::default()
         };
-        send::<IgnoredAny>(self.host, "POST", "/networks", &form)?;
+        send::<IgnoredAny>(self.host, &api_change!(ADD_NETWORK), &form)?;
         self.outcome.record_change(format!(
             "added the network {NETWORK}, with the gateway {}",
             subnet.gateway
@@ -174,7 +176,7 @@ impl Steps<'_> {
             customers: Some(Vec::new()),
             ..PostUser::default()
         };
-        let written: UserWritten = send(self.host, "POST", "/users", &form)?;
+        let written: UserWritten = send(self.host, &api_change!(ADD_USER), &form)?;
         self.outcome
             .record_change(format!("added the administrator {email}"));
         if let Some(link) = written.link {
@@ -195,7 +197,7 @@ impl Steps<'_> {
             host,
             ..
         } = *self;
-        let alerts = get::<Readiness>(host, "/readiness")?.alerts;
+        let alerts = get::<Readiness>(host, &api_path!(GET_READINESS))?.alerts;
         if alerts.has_mail_server && alerts.mail_accepted_at.is_some() {
             return print_setting_kept(&given.mail_server, "its mail server", "mail");
         }
@@ -255,13 +257,12 @@ impl Steps<'_> {
             ehlo_name: None,
             oauth: None,
         };
-        send::<IgnoredAny>(host, "PUT", "/mail/server", &form)?;
+        send::<IgnoredAny>(host, &api_change!(SET_MAIL_SERVER), &form)?;
         self.outcome
             .record_change(format!("set the mail server {}", form.host));
         let trial: Trial = send(
             host,
-            "POST",
-            "/mail/test",
+            &api_change!(TEST_MAIL),
             &PostMailTest { to, example: None },
         )?;
         if !trial.accepted {
@@ -285,7 +286,7 @@ impl Steps<'_> {
             host,
             ..
         } = *self;
-        let defaults = get::<Readiness>(host, "/readiness")?.defaults;
+        let defaults = get::<Readiness>(host, &api_path!(GET_READINESS))?.defaults;
         if let Some(dataset) = defaults.backup {
             return print_setting_kept(
                 &given.backup,
@@ -319,7 +320,7 @@ impl Steps<'_> {
                 .as_ref()
                 .is_some_and(|repository| repository.location == location)
         };
-        let name = match get_items::<Dataset>(host, "/datasets")?
+        let name = match get_items::<Dataset>(host, &api_path!(LIST_DATASETS))?
             .into_iter()
             .find(uses_location)
         {
@@ -330,7 +331,7 @@ impl Steps<'_> {
             backup: Some(name.clone()),
             ..PutDefaults::default()
         };
-        send::<IgnoredAny>(host, "PUT", "/readiness/defaults", &form)?;
+        send::<IgnoredAny>(host, &api_change!(SET_DEFAULTS), &form)?;
         self.outcome.record_change(format!(
             "each server is backed up daily, in the dataset {name}"
         ));
@@ -350,7 +351,7 @@ impl Steps<'_> {
             variables: Some(variables),
             ..PostDataset::default()
         };
-        let written: DatasetWritten = send(self.host, "POST", "/datasets", &form)?;
+        let written: DatasetWritten = send(self.host, &api_change!(ADD_DATASET), &form)?;
         // The task goes on if setup is interrupted, so the password is printed first.
         if let Some(password) = &written.password {
             let heading =
@@ -380,14 +381,16 @@ pub(super) fn adopt_host_time_zone(host: &Host, outcome: &mut Outcome) -> Result
     };
     let name = zone.name();
     let utc = Calendar::UTC.name();
-    if name.ends_with(utc) || get::<Notifications>(host, "/notifications")?.time_zone != utc {
+    if name.ends_with(utc)
+        || get::<Notifications>(host, &api_path!(SHOW_NOTIFICATIONS))?.time_zone != utc
+    {
         return Ok(());
     }
     let form = PutNotifications {
         time_zone: Some(name.to_owned()),
         ..PutNotifications::default()
     };
-    send::<IgnoredAny>(host, "PUT", "/notifications", &form)?;
+    send::<IgnoredAny>(host, &api_change!(CHANGE_NOTIFICATIONS), &form)?;
     outcome.record_change(format!(
         "set the cluster's time zone to {name}, that of this host"
     ));
@@ -398,7 +401,7 @@ pub(super) fn adopt_host_time_zone(host: &Host, outcome: &mut Outcome) -> Result
 pub(super) fn print_first_sign_in(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
     let has_link = outcome.members.contains_key("password_link");
     if !has_link && !first_administrator(host)?.is_some_and(|user| user.has_password) {
-        let OneTimePassword { password } = send_empty(host, "POST", "/one-time-passwords")?;
+        let OneTimePassword { password } = send_empty(host, &api_change!(ISSUE_PASSWORD))?;
         outcome.show_secret(
             "one_time_password",
             "Sign in within 15 minutes with this one-time password:",
@@ -409,7 +412,7 @@ pub(super) fn print_first_sign_in(host: &Host, outcome: &mut Outcome) -> Result<
 }
 
 fn first_administrator(host: &Host) -> Result<Option<User>, Failure> {
-    Ok(all_pages::<User>(host, "/users", "")?
+    Ok(all_pages::<User>(host, &api_path!(LIST_USERS), "")?
         .into_iter()
         .find(|user| user.role == "administrator"))
 }

@@ -39,7 +39,7 @@ pub(super) fn set_home_country(
     let Some(default_answer) = options.home_country.as_ref().or(proposal.as_ref()) else {
         return Ok(());
     };
-    if let Some(country) = get::<Home>(host, "/calls/home")?.country {
+    if let Some(country) = get::<Home>(host, &api_path!(GET_HOME))?.country {
         return super::first_host::print_setting_kept(
             &options.home_country,
             &format!("its home country {country}"),
@@ -65,8 +65,7 @@ pub(super) fn set_home_country(
     };
     send::<Home>(
         host,
-        "PUT",
-        "/calls/home",
+        &api_change!(SET_HOME),
         &PutHome {
             country: country.to_string(),
         },

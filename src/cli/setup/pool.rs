@@ -185,7 +185,7 @@ pub(super) fn make(
         path: Some(POOL.to_owned()),
         ..PostPool::default()
     };
-    let started: StartedTask = requests::send(host, "POST", "/storage/pools", &form)?;
+    let started: StartedTask = requests::send(host, &api_change!(MAKE_POOL), &form)?;
     started
         .task
         .iter()
@@ -222,7 +222,7 @@ pub(super) fn first_pool(host: &Host) -> Result<Option<Pool>, Failure> {
 /// What the cluster's log says of the host on this machine.
 fn fetch_host_storage(host: &Host) -> Result<HostStorage, Failure> {
     let name = host.load_config()?.name;
-    let hosts = get_items::<HostStorage>(host, "/storage")?;
+    let hosts = get_items::<HostStorage>(host, &api_path!(LIST_STORAGE))?;
     Ok(hosts
         .into_iter()
         .find(|row| row.host.name == name)

@@ -8,7 +8,7 @@ use api_types::cluster::PostLoginMail;
 use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
-use crate::client::{parse_non_empty, percent_encoded};
+use crate::client::{ChangeRequest, parse_non_empty};
 use crate::print::{self, escape_for_terminal, format_time_or_never};
 use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Format, Host, output, requests, secret};
@@ -146,7 +146,9 @@ struct Contact {
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => add(arguments)?,
-        Command::List { format, host } => TABLE.print(&all_pages(host, "/users", "")?, *format),
+        Command::List { format, host } => {
+            TABLE.print(&all_pages(host, &api_path!(LIST_USERS), "")?, *format)
+        }
         Command::Show(user) => show(user)?,
         Command::Set(arguments) => edit(arguments)?,
         Command::Suspend(user) => user.set_status(
@@ -154,22 +156,29 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             "is suspended, and has no sessions and no tokens",
         )?,
         Command::Activate(user) => user.set_status(UserStatus::Active, "is active")?,
-        Command::Remove(user) => user.delete("", "is removed, with all sessions and tokens")?,
+        Command::Remove(user) => user.delete(
+            &api_change!(REMOVE_USER, user.email),
+            "is removed, with all sessions and tokens",
+        )?,
         Command::Link { mail, user } => {
             let UserWritten { link, .. } =
-                requests::send_empty(&user.host, "POST", &user.path("/password-link"))?;
+                requests::send_empty(&user.host, &api_change!(ISSUE_PASSWORD_LINK, user.email))?;
             let link = link.context("the host's answer has no link")?;
             user.print_link(&link, mail.then(|| user.send_login_mail(Some(&link))))?;
         }
-        Command::ResetSecondFactor(user) => {
-            user.delete("/totp", "has no second factor any more")?
-        }
+        Command::ResetSecondFactor(user) => user.delete(
+            &api_change!(RESET_SECOND_FACTOR, user.email),
+            "has no second factor any more",
+        )?,
     }
     Ok(())
 }
 
 fn show(user: &User) -> Result<(), Failure> {
-    TABLE.print_one(&requests::get(&user.host, &user.path(""))?);
+    TABLE.print_one(&requests::get(
+        &user.host,
+        &api_path!(SHOW_USER, user.email),
+    )?);
     Ok(())
 }
 
@@ -192,7 +201,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         password: password_stdin.then(secret::read_password).transpose()?,
         ..contact.to_request().into()
     };
-    let answer: UserWritten = requests::send(&user.host, "POST", "/users", &body)?;
+    let answer: UserWritten = requests::send(&user.host, &api_change!(ADD_USER), &body)?;
     let mailed = (!no_mail).then(|| user.send_login_mail(answer.link.as_ref()));
     let Some(link) = &answer.link else {
         println!("added {}", summary(&answer));
@@ -235,12 +244,8 @@ fn edit(
 }
 
 impl User {
-    fn path(&self, suffix: &str) -> String {
-        format!("/users/{}{suffix}", percent_encoded(&self.email))
-    }
-
     fn change(&self, body: &PutUser) -> Result<UserWritten, Failure> {
-        requests::send(&self.host, "PUT", &self.path(""), body)
+        requests::send(&self.host, &api_change!(CHANGE_USER, self.email), body)
     }
 
     fn set_status(&self, status: UserStatus, state: &str) -> Result<(), Failure> {
@@ -252,8 +257,8 @@ impl User {
         Ok(())
     }
 
-    fn delete(&self, suffix: &str, state: &str) -> Result<(), Failure> {
-        requests::send_empty::<Written>(&self.host, "DELETE", &self.path(suffix))?;
+    fn delete(&self, request: &ChangeRequest, state: &str) -> Result<(), Failure> {
+        requests::send_empty::<Written>(&self.host, request)?;
         self.print_state(state);
         Ok(())
     }
@@ -266,7 +271,12 @@ impl User {
         let body = PostLoginMail {
             link: link.map(|link| link.path.clone()),
         };
-        requests::send::<IgnoredAny>(&self.host, "POST", &self.path("/login-mail"), &body).map(drop)
+        requests::send::<IgnoredAny>(
+            &self.host,
+            &api_change!(MAIL_LOGIN_DETAILS, self.email),
+            &body,
+        )
+        .map(drop)
     }
 
     /// Prints the password link, alone on standard output for the sake of scripts. The user exists

@@ -95,14 +95,15 @@ fn export_from_host(arguments: &Arguments) -> Result<(), Failure> {
     };
     let search = search.parameters();
     let path = format!(
-        "/audit/export?{search}&format={format}&from={from}&follow={follow}&pseudonymise={pseudonymise}"
+        "{}?{search}&format={format}&from={from}&follow={follow}&pseudonymise={pseudonymise}",
+        api_path!(EXPORT_AUDIT)
     );
     let answer = block_on(host.client()?.fetch_file(&path, &mut Lines));
     body_or_failure(answer.context("the export is not complete (--from N resumes it)")?).map(drop)
 }
 
 fn check_proof_access(host: &Host) -> Result<bool, Failure> {
-    let has_all_customers = requests::get::<Me>(host, "/me")?.all_customers;
+    let has_all_customers = requests::get::<Me>(host, &api_path!(SHOW_ME))?.all_customers;
     if !has_all_customers {
         eprintln!(
             "these are the records of your customers; their proof needs a user with all customers"

@@ -53,7 +53,8 @@ pub(super) fn run(
     let mut printed_count = 0;
     loop {
         let path = format!(
-            "/audit?{}&per={}",
+            "{}?{}&per={}",
+            api_path!(LIST_AUDIT),
             search.parameters(),
             RECORDS_PER_PAGE.min(limit - printed_count)
         );

@@ -4,9 +4,9 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use cli::client::percent_encoded;
 use log_format::ids::LogIndex;
+use projections::audit::subjects::WantedSubject;
 use projections::audit::{Filter, Outcome, Query, SearchTerm};
-use projections::decide::short_name;
-use projections::subjects::WantedSubject;
+use projections::common::short_name;
 
 use crate::commands::log::{self, Until};
 

@@ -120,7 +120,7 @@ fn expand_shell_value(value: &str) -> String {
 
 fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
     let jobs = |job_kind: ScheduleKind| {
-        let schedules = get::<List<Schedule>>(host, "/schedules")?.items;
+        let schedules = get::<List<Schedule>>(host, &api_path!(LIST_SCHEDULES))?.items;
         Ok(schedules
             .into_iter()
             .filter(|job| job.kind == job_kind)
@@ -128,25 +128,43 @@ fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
             .collect())
     };
     match kind {
-        Kind::Servers => names_on_all_pages(host, "/vps", |server: Server| server.name),
-        Kind::Hosts => names_on_first_page(host, "/hosts", |host: HostName| host.name),
+        Kind::Servers => {
+            names_on_all_pages(host, &api_path!(LIST_SERVERS), |server: Server| server.name)
+        }
+        Kind::Hosts => {
+            names_on_first_page(host, &api_path!(LIST_HOSTS), |host: HostName| host.name)
+        }
         Kind::ReplicationJobs => jobs(ScheduleKind::Replication),
         Kind::BackupJobs => jobs(ScheduleKind::Backup),
-        Kind::Tasks => names_on_first_page(host, "/vps-tasks?per=20", |task: Task| {
-            format!("{:.8}", task.id)
-        }),
-        Kind::Datasets => names_on_first_page(host, "/datasets", |dataset: Dataset| dataset.name),
+        Kind::Tasks => names_on_first_page(
+            host,
+            &format!("{}?per=20", api_path!(LIST_TASKS)),
+            |task: Task| format!("{:.8}", task.id),
+        ),
+        Kind::Datasets => {
+            names_on_first_page(host, &api_path!(LIST_DATASETS), |dataset: Dataset| {
+                dataset.name
+            })
+        }
         Kind::Networks => {
-            names_on_all_pages(host, "/networks", |network: ServerNetwork| network.name)
+            names_on_all_pages(host, &api_path!(LIST_NETWORKS), |network: ServerNetwork| {
+                network.name
+            })
         }
         Kind::Templates => {
-            names_on_first_page(host, "/templates", |template: Template| template.name)
+            names_on_first_page(host, &api_path!(LIST_TEMPLATES), |template: Template| {
+                template.name
+            })
         }
-        Kind::Images => names_on_all_pages(host, "/images", |image: Image| image.name),
+        Kind::Images => {
+            names_on_all_pages(host, &api_path!(LIST_IMAGES), |image: Image| image.name)
+        }
         Kind::Customers => {
-            names_on_first_page(host, "/partitions", |customer: Customer| customer.name)
+            names_on_first_page(host, &api_path!(LIST_CUSTOMERS), |customer: Customer| {
+                customer.name
+            })
         }
-        Kind::Sites => names_on_first_page(host, "/sites", |site: Site| site.name),
+        Kind::Sites => names_on_first_page(host, &api_path!(LIST_SITES), |site: Site| site.name),
     }
 }
 

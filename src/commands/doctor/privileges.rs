@@ -17,7 +17,7 @@ pub(super) fn findings(config: Option<&Config>) -> Vec<Finding> {
 }
 
 fn fetch_processes(config: &Config) -> Option<Vec<Process>> {
-    super::read::<List<Process>>(config, "/processes").map(|list| list.items)
+    super::read::<List<Process>>(config, &api_path!(LIST_PROCESSES)).map(|list| list.items)
 }
 
 fn kernel_finding(guards: [ports::SandboxState; 2]) -> Finding {

@@ -2,14 +2,14 @@
 
 use log_format::event::Severity;
 use log_format::time::format_seconds;
-use projections::alerts::AlertKind;
+use projections::common::AlertKind;
 
 use super::doc_comments::{comment_of, members};
 use super::{check_page, table_head};
 
 #[test]
 fn the_page_has_every_kind_of_alert() {
-    let rows = members("projections/src/alert_kinds.rs", "\nkinds!");
+    let rows = members("projections/src/common/alert_kinds.rs", "\nkinds!");
     let mut generated = String::new();
     for severity in Severity::ALL {
         generated.push_str(&format!("\n## {severity:?}\n"));

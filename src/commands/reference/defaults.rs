@@ -5,10 +5,13 @@ use log_format::event::{
     Rule, RuleMode, Text,
 };
 use log_format::time::format_seconds;
-use projections::decide::{
-    Compute, DEFAULT_AT_ONCE, DEFAULT_DEADLINE_SECONDS, DEFAULT_GRACE, DEFAULT_KEEP_DAYS,
-    DEFAULT_MEMORY, DEFAULT_POINTS_KEPT, Settings, amount_text, default_quota,
-};
+use projections::cluster::Settings;
+use projections::copies::DEFAULT_POINTS_KEPT;
+use projections::customers::{amount_text, default_quota};
+use projections::inventory::{DEFAULT_GRACE, DEFAULT_MEMORY};
+use projections::model::Compute;
+use projections::sites::DEFAULT_KEEP_DAYS;
+use projections::tasks::{DEFAULT_AT_ONCE, DEFAULT_DEADLINE_SECONDS};
 
 use super::{check_page, configuration, table_head};
 
@@ -188,7 +191,7 @@ fn backups(table: &mut Table) {
 fn servers(table: &mut Table) {
     let grace = format_seconds(DEFAULT_GRACE.into());
     let deadline = format_seconds(DEFAULT_DEADLINE_SECONDS.into());
-    let overcommitment = format!("{} %", Compute::default().memory_percent());
+    let overcommitment = format!("{} %", Compute::default().inventory().memory_percent());
     table.area = "Servers";
     table.add_command_row(
         "Memory of a server",

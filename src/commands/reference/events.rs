@@ -3,7 +3,7 @@
 use std::fs;
 
 use log_format::event::Kind;
-use projections::incidents::IncidentKind;
+use projections::protection::incidents::IncidentKind;
 
 use super::{ROOT, page};
 

@@ -2,7 +2,7 @@
 
 use log_format::event::{Rule, RuleMode};
 use log_format::time::format_seconds;
-use projections::decide::Preset;
+use projections::cluster::Preset;
 use sensors::{Limit, Policy, Rate};
 use serde::Deserialize;
 use serde_json::Value;
@@ -75,10 +75,7 @@ fn rules() -> String {
 }
 
 fn presets() -> String {
-    let variants = members(
-        "projections/src/decide/protection/presets.rs",
-        "enum Preset",
-    );
+    let variants = members("projections/src/cluster/presets.rs", "enum Preset");
     let mut text = format!("\n## Presets\n{}", table_head(&["preset", "meaning"]));
     for preset in Preset::ALL {
         let meaning = comment_of(&variants, &format!("{preset:?}"));

@@ -18,14 +18,14 @@ use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
 use super::super::copy::{interruption_failure, send_stream};
-use super::super::{display, resource_path, submit_empty, switch, tasks};
+use super::super::{display, submit_empty, switch, tasks};
 use super::facts::{Facts, Sip};
 use super::files::{Changes, Files, Selection};
 use super::old_machine::OldMachine;
 use super::record::{RECORD_FILE, Record};
 use super::survey::{Survey, removals_text};
 use super::{Import, OldMachineDefaults, placement};
-use crate::client::percent_encoded;
+use crate::client::{ChangeRequest, percent_encoded};
 use crate::print::{counted, escape_for_terminal};
 use crate::progress::{ProgressWriter, clear_status_line};
 use crate::{Failure, Host, block_on, body_or_failure};
@@ -117,19 +117,15 @@ impl<'a> MigrationSource<'a> {
             removal_list.extend_from_slice(path);
             removal_list.push(0);
         }
-        let url = format!("{}?changes=true", url_of_passes(name));
-        Ok((
-            self.send_pass(host, "PUT", &url, removal_list, pass)?,
-            summary,
-        ))
+        let request = api_change!(UPDATE_IMPORTED_SERVER, name).with_query("changes=true");
+        Ok((self.send_pass(host, &request, removal_list, pass)?, summary))
     }
 
     /// Sends `start`, and then an archive of the pass.
     fn send_pass<T: DeserializeOwned>(
         &self,
         host: &Host,
-        method: &str,
-        url: &str,
+        request: &ChangeRequest,
         start: Vec<u8>,
         pass: ImportPass,
     ) -> Result<T, Failure> {
@@ -147,7 +143,7 @@ impl<'a> MigrationSource<'a> {
                 &mut ProgressWriter::new(out, "importing", Some(total)),
             )
         };
-        let answer = block_on(send_stream(host, method, url, &self.old.name(), copy));
+        let answer = block_on(send_stream(host, request, &self.old.name(), copy));
         clear_status_line();
         answer
     }
@@ -198,11 +194,11 @@ pub(super) fn first_pass_over_ssh(
             .filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT))
             .map(Sip::health_check),
     };
-    let url = arguments.import_url(&former);
+    let request = arguments.import_request(&former);
     let mut refusals = placement::refusals(arguments, address, bytes)?;
     // The leader names only its first cause, which would repeat one of these refusals.
     if refusals.is_empty() {
-        refusals.extend(placement::refusal_of_leader(&arguments.host, &url)?);
+        refusals.extend(placement::refusal_of_leader(&arguments.host, &request)?);
     }
     survey.refusals.extend(refusals);
     survey.print_and_check()?;
@@ -210,7 +206,7 @@ pub(super) fn first_pass_over_ssh(
         return Ok(None);
     }
     let files = counted(pass.files, "file", "files");
-    let started = source.send_pass(&arguments.host, "POST", &url, Vec::new(), pass)?;
+    let started = source.send_pass(&arguments.host, &request, Vec::new(), pass)?;
     println!(
         "brought {files} from {}: {}",
         old.name(),
@@ -286,16 +282,12 @@ pub(super) fn print_changes(moved: &MovedIn) {
     }
 }
 
-pub(super) fn url_of_passes(name: &str) -> String {
-    format!("{}/import", resource_path("vps", name))
-}
-
 fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
     let mut bytes = Vec::new();
     block_on(async {
         let answer = host
             .client()?
-            .fetch_file(&url_of_passes(name), &mut bytes)
+            .fetch_file(&api_path!(LIST_IMPORTED_FILES, name), &mut bytes)
             .await;
         body_or_failure(answer.map_err(|error| {
             interruption_failure(error, "the list of the server's files was interrupted")
@@ -314,8 +306,8 @@ fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
 /// archive has no such record.
 fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
     let url = format!(
-        "{}/files?path={}",
-        resource_path("vps", name),
+        "{}?path={}",
+        api_path!(DOWNLOAD_FROM_SERVER, name),
         percent_encoded(RECORD_FILE)
     );
     let mut json = Vec::new();
@@ -408,11 +400,7 @@ pub(super) fn start_server(
     name: &str,
 ) -> Result<(), Failure> {
     if !no_start {
-        submit_empty(
-            host,
-            "POST",
-            &format!("{}/start", resource_path("vps", name)),
-        )?;
+        submit_empty(host, &api_change!(START_SERVER, name))?;
     }
     println!(
         "{}",

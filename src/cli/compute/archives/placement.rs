@@ -7,9 +7,10 @@ use engine_protocol::format_bytes;
 use ipnet::IpNet;
 use tokio::sync::mpsc;
 
-use super::super::{get_items, resource_path};
+use super::super::get_items;
 use super::Import;
 use super::facts::Facts;
+use crate::client::ChangeRequest;
 use crate::requests::get;
 use crate::table::all_pages;
 use crate::{Failure, Host, block_on, body_or_failure};
@@ -31,7 +32,7 @@ pub(super) fn former_address(arguments: &Import, facts: &Facts) -> Result<Option
     let Some(chosen) = &arguments.network else {
         return Ok(Some(address));
     };
-    let networks: Vec<ServerNetwork> = all_pages(&arguments.host, "/networks", "")?;
+    let networks: Vec<ServerNetwork> = all_pages(&arguments.host, &api_path!(LIST_NETWORKS), "")?;
     let lacks_it = |network: &ServerNetwork| {
         network.name.eq_ignore_ascii_case(chosen) && !network_contains(network, address)
     };
@@ -54,19 +55,19 @@ pub(super) fn refusals(
     let host = &arguments.host;
     let name = arguments.name.as_deref().unwrap_or_default();
     let mut causes = Vec::new();
-    if exists(host, &resource_path("vps", name))? == Some(true) {
+    if exists(host, &api_path!(SHOW_SERVER, name))? == Some(true) {
         causes.push(format!(
             "the server {name} exists; add --update for a further pass, or choose another name"
         ));
     }
     if let Some(customer) = &arguments.customer
-        && exists(host, &resource_path("partitions", customer))? == Some(false)
+        && exists(host, &api_path!(SHOW_CUSTOMER, customer))? == Some(false)
     {
         causes.push(format!(
             "there is no customer '{customer}'; `palisade customer list` shows them"
         ));
     }
-    if let Ok(networks) = all_pages::<ServerNetwork>(host, "/networks", "") {
+    if let Ok(networks) = all_pages::<ServerNetwork>(host, &api_path!(LIST_NETWORKS), "") {
         causes.extend(network_refusal(
             &networks,
             arguments.network.as_deref(),
@@ -75,7 +76,7 @@ pub(super) fn refusals(
     }
     if let Some(address) = address {
         let servers: Vec<Server> =
-            all_pages(host, "/vps", &format!("&q={address}")).unwrap_or_default();
+            all_pages(host, &api_path!(LIST_SERVERS), &format!("&q={address}")).unwrap_or_default();
         let holder = servers
             .iter()
             .find(|server| server.name != name && addresses_of(server).contains(&address));
@@ -86,20 +87,21 @@ pub(super) fn refusals(
             )
         }));
     }
-    if let Ok(hosts) = get_items::<HostStorage>(host, "/storage") {
+    if let Ok(hosts) = get_items::<HostStorage>(host, &api_path!(LIST_STORAGE)) {
         causes.extend(pool_refusal(&hosts, arguments, bytes));
     }
     causes.extend(disk_refusal(arguments.disk, bytes));
     Ok(causes)
 }
 
-/// Why the leader would refuse the import at this URL: for rights, a quota, memory or the name.
-pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>, Failure> {
+/// Why the leader would refuse this import: for rights, a quota, memory or the name.
+pub(super) fn refusal_of_leader(
+    host: &Host,
+    import: &ChangeRequest,
+) -> Result<Option<String>, Failure> {
+    let dry_run = import.clone().with_query("dry_run=true");
     let (_, no_body) = mpsc::channel(1);
-    let answer = block_on(
-        host.client()?
-            .upload("POST", &format!("{url}&dry_run=true"), no_body),
-    )?;
+    let answer = block_on(host.client()?.upload(&dry_run, no_body))?;
     // During an upgrade the leader may not support this check yet. It still validates the import
     // itself.
     if answer
@@ -118,7 +120,7 @@ pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>
 
 /// Whether the object at this path of the API exists; `None` if the caller may not know.
 fn exists(host: &Host, path: &str) -> Result<Option<bool>, Failure> {
-    let answer = block_on(host.client()?.ask("GET", path, None))?;
+    let answer = block_on(host.client()?.get(path))?;
     match answer.status {
         404 => Ok(Some(false)),
         400 | 403 | 422 => Ok(None),
@@ -194,7 +196,10 @@ pub(super) fn disk_refusal(disk_bytes: Option<u64>, bytes: u64) -> Option<String
 }
 
 pub(super) fn read_server(host: &Host, name: &str) -> Result<Server, Failure> {
-    get(host, &format!("{}?usage=false", resource_path("vps", name)))
+    get(
+        host,
+        &format!("{}?usage=false", api_path!(SHOW_SERVER, name)),
+    )
 }
 
 /// A server's addresses, with the primary one first.

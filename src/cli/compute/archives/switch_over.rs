@@ -19,7 +19,7 @@ use api_types::compute::{
 };
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::super::{display, exec, resource_path, submit, submit_empty, switch, tasks};
+use super::super::{display, exec, submit, submit_empty, switch, tasks};
 use super::guard::{Guard, SERVER_START_TIMEOUT, Secrets, shared_address};
 use super::old_machine::OldMachine;
 use super::passes::{MigrationSource, advice_for_silent_copy};
@@ -140,7 +140,6 @@ fn run_restore_test(
     server: &Server,
     source: &MigrationSource<'_>,
 ) -> Result<Option<Duration>, Failure> {
-    let path = resource_path("vps", &server.name);
     let sip = if server.check == "auto" {
         source.facts.sip
     } else {
@@ -149,8 +148,7 @@ fn run_restore_test(
     match sip {
         Some(sip) => submit(
             host,
-            "PATCH",
-            &path,
+            &api_change!(CHANGE_SERVER, server.name),
             &PatchServer {
                 check: Some(sip.health_check()),
                 ..PatchServer::default()
@@ -160,15 +158,19 @@ fn run_restore_test(
         None => return Ok(None),
     }
     let find_snapshot = || {
-        let points: Vec<Point> = all_pages(host, &format!("{path}/points"), "")?;
+        let points: Vec<Point> = all_pages(host, &api_path!(LIST_SERVER_POINTS, server.name), "")?;
         Ok::<_, Failure>(
             points
                 .into_iter()
                 .find(|point| point.keeper.as_deref() == Some(TEST_LABEL)),
         )
     };
-    let remove_snapshot =
-        || submit_empty(host, "DELETE", &format!("{path}/snapshots/{TEST_LABEL}"));
+    let remove_snapshot = || {
+        submit_empty(
+            host,
+            &api_change!(REMOVE_SERVER_SNAPSHOT, server.name, TEST_LABEL),
+        )
+    };
     let finish =
         |started: StartedTask| tasks::wait_until_task_ends(host, &started.task.unwrap_or_default());
     if find_snapshot()?.is_some() {
@@ -176,19 +178,13 @@ fn run_restore_test(
     }
     finish(send(
         host,
-        "POST",
-        &format!("{path}/snapshots"),
+        &api_change!(TAKE_SERVER_SNAPSHOT, server.name),
         &PostServerSnapshot {
             label: TEST_LABEL.to_owned(),
         },
     )?)?;
     let point = find_snapshot()?.context("the snapshot for the restore test is gone")?;
-    let task = send_empty(
-        host,
-        "POST",
-        &format!("{}/check", resource_path("points", &point.id)),
-    )
-    .and_then(finish);
+    let task = send_empty(host, &api_change!(CHECK_POINT, point.id)).and_then(finish);
     // A failure is ignored, since the next switch removes a leftover snapshot.
     drop(remove_snapshot());
     let advice = advice_for_silent_copy(&escape_for_terminal(&server.name));
@@ -283,8 +279,8 @@ impl Switch<'_> {
             self.old_machine_name(),
             self.server_name()
         ));
-        let start = format!("{}/start", resource_path("vps", &self.server.name));
-        submit_empty(self.host, "POST", &start).map_err(|failure| describe(&failure))?;
+        let request = api_change!(START_SERVER, self.server.name);
+        submit_empty(self.host, &request).map_err(|failure| describe(&failure))?;
         await_trial_verdict(
             self.host,
             self.server,
@@ -351,8 +347,7 @@ impl Switch<'_> {
         };
         let stopped = submit(
             self.host,
-            "POST",
-            &format!("{}/stop", resource_path("vps", &self.server.name)),
+            &api_change!(STOP_SERVER, self.server.name),
             &form,
         )
         .and_then(|()| display::wait_until_settled(self.host, &self.server.name));

@@ -141,7 +141,10 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
     let mut ladder = Ladder::default();
     let mut after_micros = 0;
     let call = loop {
-        let trace: CallTrace = get(host, &format!("/calls/trace?{query}&after={after_micros}"))?;
+        let trace: CallTrace = get(
+            host,
+            &format!("{}?{query}&after={after_micros}", api_path!(GET_CALL_TRACE)),
+        )?;
         let new_messages = Vec::from_iter(trace.messages.iter().filter(|message| {
             previous_trace
                 .as_ref()
@@ -193,9 +196,10 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
 fn save_capture(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
     let client = host.client()?;
     let mut bytes = Vec::new();
-    body_or_failure(block_on(
-        client.fetch_file(&format!("/calls/capture?{query}"), &mut bytes),
-    )?)?;
+    body_or_failure(block_on(client.fetch_file(
+        &format!("{}?{query}", api_path!(GET_CALL_CAPTURE)),
+        &mut bytes,
+    ))?)?;
     let file = OpenOptions::new()
         .write(true)
         .create(true)

@@ -6,7 +6,7 @@ use engine_protocol::format_bytes;
 
 use crate::compute::{
     WithItems, format_seconds, format_time, get_items, print_name_value_rows, problem_text,
-    resource_path, short_id, text_or_empty,
+    short_id, text_or_empty,
 };
 use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get};
@@ -119,7 +119,7 @@ pub(super) fn format_retention(site: &Site) -> String {
 }
 
 pub(super) fn print_sites(host: &Host, format: Format) -> Result<(), Failure> {
-    let sites = get_items(host, "/sites")?;
+    let sites = get_items(host, &api_path!(LIST_SITES))?;
     SITE_TABLE.print(&sites, format);
     if format == Format::Text {
         for site in sites.iter() {
@@ -219,7 +219,7 @@ pub(super) fn print_required_actions(site: &Site) {
 pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> Result<(), Failure> {
     let names = match site {
         Some(name) => vec![name.to_owned()],
-        None => get_items::<Site>(host, "/sites")?
+        None => get_items::<Site>(host, &api_path!(LIST_SITES))?
             .into_iter()
             .map(|site| site.name)
             .collect(),
@@ -255,7 +255,7 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
 fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Received<SitePoint>>, String), Failure> {
     let used = std::cell::Cell::new(String::new());
     let points = collect_pages(|page| {
-        let path = format!("{}/points?{page}", resource_path("sites", name));
+        let path = format!("{}?{page}", api_path!(LIST_SITE_POINTS, name));
         let WithItems::<SitePoint, SitePoints> { items, rest } = get(host, &path)?;
         used.set(format_space_used(Some(rest.used_bytes), rest.quota_bytes));
         Ok(List {

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::SiteArguments;
 use crate::Failure;
-use crate::client::parse_non_empty;
+use crate::client::{ChangeRequest, parse_non_empty};
 use crate::compute::tasks::{Wait, server_name, wait_until_task_ends};
 use crate::compute::{display, short_id, switch};
 use crate::print::{counted, escape_for_terminal};
@@ -70,7 +70,10 @@ pub struct Chosen {
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Drill(chosen) => {
-            let started = chosen.start_tasks("drill", &chosen.to_request())?;
+            let started = chosen.start_tasks(
+                &api_change!(DRILL_SITE, chosen.site.name),
+                &chosen.to_request(),
+            )?;
             chosen.wait_for_tasks("drill", &started, |task| {
                 switch::print_restore_test_result(task);
                 Ok(())
@@ -87,7 +90,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Takeover { chosen, point, .. } => take_over(chosen, point.as_deref()),
         Command::Failback { chosen, to } => {
             let started = chosen.start_tasks(
-                "failback",
+                &api_change!(FAIL_BACK_SITE, chosen.site.name),
                 &PostSiteServers {
                     to: to.clone(),
                     ..chosen.to_request()
@@ -117,7 +120,7 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
         source_is_off: true,
         point: point.map(str::to_owned),
     };
-    let started = chosen.start_tasks("takeover", &form)?;
+    let started = chosen.start_tasks(&api_change!(TAKE_OVER_SITE, chosen.site.name), &form)?;
     let name = escape_for_terminal(&chosen.site.name);
     let mut has_started_any = false;
     if started.allowed > 0 {
@@ -185,13 +188,12 @@ impl Chosen {
         }
     }
 
-    fn start_tasks(&self, verb: &str, form: &impl Serialize) -> Result<SiteTasksStarted, Failure> {
-        send(
-            &self.site.host,
-            "POST",
-            &format!("{}/{verb}", self.site.path()),
-            form,
-        )
+    fn start_tasks(
+        &self,
+        request: &ChangeRequest,
+        form: &impl Serialize,
+    ) -> Result<SiteTasksStarted, Failure> {
+        send(&self.site.host, request, form)
     }
 
     /// Waits for each task, and calls `print` for those that complete. The tasks run concurrently.
