@@ -11,8 +11,8 @@ use log_format::time::Timestamp;
 use projections::alerts::DirectMessage;
 use projections::common::AlertKind;
 use projections::mail::Message;
-use projections::protection::incidents::{IncidentKind, incident};
 use projections::protection::incidents;
+use projections::protection::incidents::{IncidentKind, incident};
 use serde::Serialize;
 
 use crate::dto::alert::for_reader;

@@ -1,7 +1,7 @@
 //! API responses built without a running host, for example from read models that a command has
 //! rebuilt from a log file.
 
-mod changes;
+pub(crate) mod changes;
 mod hosting;
 
 use std::net::IpAddr;

@@ -98,7 +98,8 @@ impl Viewer<'_> {
         if self.rights.has_access_to_all() {
             true
         } else if subject.kind == EntrySubjectKind::Server {
-            let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.inventory().server(id));
+            let present = ServerId::parse(&subject.id)
+                .and_then(|id| self.views.compute.inventory().server(id));
             let names_only_own_customers =
                 || event.named_customers().next().is_some() && event.named_customers().all(is_own);
             present.map_or_else(names_only_own_customers, |server| {
@@ -219,7 +220,8 @@ impl Viewer<'_> {
             || self
                 .views
                 .compute
-                .customers().returned_as(name, at)
+                .customers()
+                .returned_as(name, at)
                 .is_some_and(|present| self.rights.has_access_to(present))
     }
 

@@ -19,8 +19,8 @@ use node::state;
 use node::witness::WitnessKey;
 use node::{ChapterSettings, Identity, Input, KnownHost, Members, Node, Now, Output};
 use projections::model::ReadModels;
-use projections::protection::firewall::{FirewallChange, FirewallPlan};
 use projections::protection::firewall;
+use projections::protection::firewall::{FirewallChange, FirewallPlan};
 use thiserror::Error;
 
 use crate::chapter_worker::ChapterWorker;
@@ -292,8 +292,11 @@ impl Host {
         node.start(&mut outputs);
         // The first convergence uses the whole plan, which contains all earlier changes.
         outputs.retain(|output| !matches!(output, Output::Firewall { .. }));
-        let kernel =
-            firewall::desired_plan(&node.model().protection(), self.id, node.model().last_accepted_at());
+        let kernel = firewall::desired_plan(
+            &node.model().protection(),
+            self.id,
+            node.model().last_accepted_at(),
+        );
         let peers = node.members().into_keys().collect();
         self.process = Some(Process {
             node,

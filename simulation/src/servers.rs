@@ -302,7 +302,8 @@ impl Site {
     fn inject_faults(&mut self, context: &StepContext<'_>) {
         for (host, state) in &context.states {
             let is_protected = state
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .any(|server| server.is_on && state.inventory().replicas(server).next().is_some());
             if self.is_unattended && !is_protected && self.prng.chance_per_mille(200) {
                 let command = users::next_protection_command(&mut self.prng, state, *host);
@@ -350,7 +351,8 @@ impl Site {
             }
             // The start that follows a crash races with the stop of a move or a takeover.
             let is_critical = state
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .any(|task| task.changes_host() && task.at.host == *host);
             if self
                 .prng

@@ -505,9 +505,10 @@ impl Context<'_> {
     ) -> Result<BTreeMap<String, SharedKey>, ConfigError> {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         let read = |(server, key): (&String, &Spanned<toml::Value>)| {
-            let name = projections::lists::feeds::provider::server_name(&format!("https://{server}/"))
-                .filter(|name| name.eq_ignore_ascii_case(server.trim_matches(['[', ']'])))
-                .filter(|name| name.contains(['.', ':']) || name == "localhost");
+            let name =
+                projections::lists::feeds::provider::server_name(&format!("https://{server}/"))
+                    .filter(|name| name.eq_ignore_ascii_case(server.trim_matches(['[', ']'])))
+                    .filter(|name| name.contains(['.', ':']) || name == "localhost");
             let text = key
                 .get_ref()
                 .as_str()

@@ -2,7 +2,7 @@
 //! directory under its SHA-256, and hosts fetch it from each other.
 //!
 //! To share a file, store it here first, then refer to it in an event
-//! (`projections::read::ReadModels::named_files` must list it). The host's background task fetches
+//! (`projections::model::ReadModels::named_files` must list it). The host's background task fetches
 //! missing files and removes unreferenced ones.
 
 #![expect(clippy::disallowed_methods, reason = "this shell keeps files")]

@@ -8,8 +8,8 @@ use log_format::envelope::Envelope;
 use log_format::event::{AttackEvent, Event};
 use log_format::ids::{LogIndex, Term};
 use log_format::wal::LogEntry;
-use projections::protection::firewall::FirewallChange;
 use projections::protection::firewall;
+use projections::protection::firewall::FirewallChange;
 
 use super::state::foldable;
 use super::submit::Speculation;
@@ -142,7 +142,11 @@ impl Node {
                 .track_event(&recorded.event, index, self.identity.host);
             log_event(&recorded.event);
         }
-        firewall::changes_of(envelope, &self.state.read().protection(), self.identity.host)
+        firewall::changes_of(
+            envelope,
+            &self.state.read().protection(),
+            self.identity.host,
+        )
     }
 
     /// Answers the commands that wait for the entry at `index`, which is now committed. A command

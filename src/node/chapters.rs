@@ -35,8 +35,8 @@ use log_format::merkle::Hash;
 use log_format::seal::Seal;
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
-use projections::cluster::chapters::{ChapterLimits, LogStats};
 use projections::cluster::chapters;
+use projections::cluster::chapters::{ChapterLimits, LogStats};
 use projections::model::{CommandBody, Model};
 
 use super::{HaltReason, Node, Now, Output};
@@ -527,11 +527,7 @@ impl Node {
             },
         };
         let mut bodies = Vec::new();
-        bodies.extend(speculation.due_cut(
-            now.wall,
-            &tracker.settings.limits,
-            &stats,
-        ));
+        bodies.extend(speculation.due_cut(now.wall, &tracker.settings.limits, &stats));
         if let Some((chapter, _)) = chapters.next_to_seal()
             && let Some(seal) = tracker.get(chapter)
         {

@@ -53,7 +53,7 @@ pub(super) struct Membership {
     /// The host to which this departing leader last tried to hand over.
     last_successor: Option<HostId>,
     told: Members,
-    /// The value of [`projections::decide::Model::authority_changes`] at the last
+    /// The value of [`projections::model::Model::authority_changes`] at the last
     /// [`Output::Trust`].
     reported_authorities: usize,
     /// A peer that has reported this host's removal. A message of a leader clears it.

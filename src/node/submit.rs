@@ -530,9 +530,11 @@ impl Node {
             now: now.monotonic,
             log_now: at,
         };
-        let stalled = self
-            .stalls
-            .due(self.state.read().compute().failover(), leader.since, leader.now);
+        let stalled = self.stalls.due(
+            self.state.read().compute().failover(),
+            leader.since,
+            leader.now,
+        );
         let first_defaults = speculation
             .model
             .lacks_safe_defaults()

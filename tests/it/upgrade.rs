@@ -144,7 +144,13 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() 
     let before = tasks(&model);
     assert_eq!(before, FORMAT_6_TASKS);
 
-    let server = model.compute().inventory().servers().next().unwrap().clone();
+    let server = model
+        .compute()
+        .inventory()
+        .servers()
+        .next()
+        .unwrap()
+        .clone();
     let task = TaskId::new([7; 16]);
     let work = TaskKind::Move {
         to: PoolRef {

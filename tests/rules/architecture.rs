@@ -94,6 +94,27 @@ const WRAPPED: &[(&str, &str)] = &[
     ("procfs-core", "plumbing"),
 ];
 
+/// The folders of `projections/src`. Each may use only those before it.
+const SUBJECTS: &[&str] = &[
+    "common",
+    "cluster",
+    "access",
+    "lists",
+    "mail",
+    "inventory",
+    "sites",
+    "networks",
+    "copies",
+    "customers",
+    "servers",
+    "failover",
+    "tasks",
+    "protection",
+    "audit",
+    "model",
+    "alerts",
+];
+
 type Graph = BTreeMap<String, BTreeSet<String>>;
 
 fn workspace_root() -> &'static Path {
@@ -202,11 +223,15 @@ fn modules_of_the_runtime_import_downwards_only() {
 }
 
 #[test]
-fn the_folders_of_engines_and_projections_import_downwards_only() {
-    for source in ["src/engines", "projections/src"] {
-        let modules = Modules::read_package(&workspace_root().join(source));
-        assert_eq!(modules.circle_below(&[]), None, "in {source}");
-    }
+fn the_folders_of_engines_import_downwards_only() {
+    let modules = Modules::read_package(&workspace_root().join("src/engines"));
+    assert_eq!(modules.circle_below(&[]), None);
+}
+
+#[test]
+fn each_subject_of_projections_uses_only_those_before_it() {
+    let modules = Modules::read_package(&workspace_root().join("projections/src"));
+    assert_eq!(modules.breaches_of_order(SUBJECTS), [""; 0]);
 }
 
 #[test]

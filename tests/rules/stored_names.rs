@@ -25,7 +25,14 @@ use super::tidy::workspace_root;
 /// The enums of commands are sent only as bincode, which has no names.
 /// `projections/golden/commands` has their bytes. The structs beside them are pinned, since some
 /// also travel to a site as JSON.
-const COMMANDS: &str = "projections/src/decide/compute/command";
+const COMMANDS: &[&str] = &[
+    "projections/src/customers/command.rs",
+    "projections/src/inventory/report.rs",
+    "projections/src/model/compute/command",
+    "projections/src/networks/command.rs",
+    "projections/src/servers/command.rs",
+    "projections/src/tasks/command.rs",
+];
 const LOG_MACROS: &[&str] = &[
     "error",
     "warn",
@@ -44,7 +51,7 @@ fn no_stored_name_changes() {
             .iter()
             .any(|word| file.text.contains(word));
         if has_names && !file.is_test() {
-            names.skips_enums = file.path.starts_with(COMMANDS);
+            names.skips_enums = COMMANDS.iter().any(|start| file.path.starts_with(start));
             names.visit_file(&file.parse());
         }
     }

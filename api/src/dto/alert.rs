@@ -130,7 +130,8 @@ impl ComputeView<'_> {
         }
         if ended_at.is_none() && rights.has(Privilege::CallsRead) {
             response.text.extend(
-                self.hosting.fraud_origin_text(alert)
+                self.hosting
+                    .fraud_origin_text(alert)
                     .as_deref()
                     .map(escape_for_display),
             );

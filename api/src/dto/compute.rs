@@ -24,7 +24,7 @@ mod service;
 mod site;
 mod storage;
 mod task;
-mod test_call;
+pub(crate) mod test_call;
 #[cfg(test)]
 mod tests;
 mod ties;
@@ -33,8 +33,8 @@ mod usage;
 
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
-pub use projections::common::escape_for_display;
 pub(crate) use projections::alerts::hosts_for_servers;
+pub use projections::common::escape_for_display;
 pub(crate) use projections::copies::site_of;
 pub(crate) use projections::failover::is_former_host;
 

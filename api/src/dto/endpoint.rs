@@ -6,7 +6,6 @@ use api_types::protection::{Endpoint, OwnServer};
 use ipnet::IpNet;
 use log_format::event::Text;
 
-
 use super::block::{actor_name, address_text};
 use super::shown;
 

@@ -56,7 +56,8 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
             let current_name = || {
                 views
                     .compute
-                    .inventory().server(id)
+                    .inventory()
+                    .server(id)
                     .map(|server| server.profile.name.as_str())
             };
             (

@@ -9,7 +9,9 @@ use api_types::cluster::{
 };
 use api_types::protection::Protection;
 use log_format::ids::{HostId, LogIndex};
-use projections::cluster::host_status::{FirewallStatus, GeoStatus, HostStatus, ReportsStatus, SensorStatus};
+use projections::cluster::host_status::{
+    FirewallStatus, GeoStatus, HostStatus, ReportsStatus, SensorStatus,
+};
 use projections::cluster::{Exclusion, SystemTest, host_status};
 
 use super::block::actor_name;
@@ -220,7 +222,8 @@ fn host_response(
         long_lease_until: servers.long_lease_until(id).map(Time::from),
         unplugs: servers
             .compute
-            .inventory().has_leases(id)
+            .inventory()
+            .has_leases(id)
             .then(|| servers.compute.inventory().leases_of(id).policy.unplugs),
         this: id == this_host,
     }

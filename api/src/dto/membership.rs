@@ -3,7 +3,6 @@
 use api_types::cluster::JoinToken;
 use log_format::ids::JoinTokenId;
 
-
 pub(crate) fn join_token(token: JoinTokenId, open: projections::cluster::JoinToken) -> JoinToken {
     let projections::cluster::JoinToken {
         verifier: _,

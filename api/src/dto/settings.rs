@@ -281,8 +281,12 @@ fn parse_geo(
         )
     })?;
     let country = |code: &String| {
-        let unknown =
-            || ApiError::invalid_field("geo.countries", projections::common::invalid_country_message(code));
+        let unknown = || {
+            ApiError::invalid_field(
+                "geo.countries",
+                projections::common::invalid_country_message(code),
+            )
+        };
         Country::read(code).ok_or_else(unknown)
     };
     let countries = countries

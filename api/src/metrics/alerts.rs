@@ -1,7 +1,5 @@
 //! The metrics of alerts.
 
-
-
 use super::{Exposition, Kind, escaped};
 use crate::app::App;
 use crate::ports::BackgroundTaskView;

@@ -190,7 +190,8 @@ pub(super) fn exposition(app: &App) -> String {
     let servers = Vec::from_iter(
         views
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.place.host == this_host)
             .map(|server| {
                 let [name, customer] =
@@ -199,12 +200,18 @@ pub(super) fn exposition(app: &App) -> String {
                     .recovery_status(server)
                     .filter(|copy| copy.age_seconds.is_some());
                 let month = views.compute.customers().usage().month_at(now);
-                let downtime =
+                let downtime = views.compute.servers().downtime(
+                    month,
+                    &server.profile.customer,
+                    server.id,
+                    now,
+                );
+                let lifetime_in_month =
                     views
                         .compute
-                        .servers().downtime(month, &server.profile.customer, server.id, now);
-                let lifetime_in_month =
-                    views.compute.customers().usage().part_in(month, server.created_at, now);
+                        .customers()
+                        .usage()
+                        .part_in(month, server.created_at, now);
                 ServerMetrics {
                     month: (
                         downtime,

@@ -32,11 +32,22 @@ pub(super) fn view(
     let compute = &views.compute;
     let accounts = &views.accounts;
     Some(match name {
-        "servers" => list_json(compute.inventory().servers().map(|server| compute_view.server(server))),
-        "tasks" => list_json(compute.inventory().tasks().map(|task| compute_view.task(task))),
+        "servers" => list_json(
+            compute
+                .inventory()
+                .servers()
+                .map(|server| compute_view.server(server)),
+        ),
+        "tasks" => list_json(
+            compute
+                .inventory()
+                .tasks()
+                .map(|task| compute_view.task(task)),
+        ),
         "jobs" => list_json(
             compute
-                .copies().plans()
+                .copies()
+                .plans()
                 .map(|plan| compute_view.schedule(plan, &rights)),
         ),
         "runs" => list_json(compute.copies().plans().flat_map(|plan| {
@@ -45,7 +56,12 @@ pub(super) fn view(
                 run: compute_view.run(run),
             })
         })),
-        "points" => list_json(compute.inventory().points().map(|point| compute_view.point(point))),
+        "points" => list_json(
+            compute
+                .inventory()
+                .points()
+                .map(|point| compute_view.point(point)),
+        ),
         "alerts" => list_json(
             projections::alerts::recorded_alerts(views)
                 .iter()

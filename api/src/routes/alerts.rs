@@ -14,8 +14,8 @@ use projections::common::{AlertKind, Refused, quoted};
 use projections::model::{CommandBody, ReadModels};
 
 use super::call::Call;
-use super::compute::readiness::as_parameter_error;
 use super::compute::{find_host, find_server};
+use super::failover::readiness::as_parameter_error;
 use super::read_context::ReadContext;
 use super::respond::{self, Reply};
 use super::route::{Binding, bind};
@@ -55,9 +55,12 @@ fn named_servers(
     rights: &Rights,
     server_names: &str,
 ) -> Option<BTreeMap<ServerId, HostId>> {
-    let servers = server_names
-        .split(',')
-        .filter_map(|name| views.compute.inventory().server(find_server(views, rights, name).ok()?));
+    let servers = server_names.split(',').filter_map(|name| {
+        views
+            .compute
+            .inventory()
+            .server(find_server(views, rights, name).ok()?)
+    });
     (!server_names.is_empty()).then(|| {
         servers
             .map(|server| (server.id, server.place.host))

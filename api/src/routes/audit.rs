@@ -1,6 +1,9 @@
 //! The audit log: page by page, as a file, and how long it is kept.
 
+mod entry_filter;
+pub(super) mod events;
 mod export;
+pub(super) mod log;
 mod search;
 
 use api_types::access::{AuditRecordList, AuditRetention, OldEvents, PutAuditRetention, Written};

@@ -4,52 +4,6 @@
 //! A handler parses the request and submits a `ComputeCommand`; the rules are the leader's. Lookups
 //! treat anything outside the caller's customers as not found.
 
-pub(super) mod addresses;
-pub(super) mod adoption;
-pub(super) mod archives;
-pub(super) mod backups;
-pub(super) mod batches;
-pub(super) mod calls;
-pub(super) mod certificates;
-pub(super) mod customer_protection;
-pub(super) mod customers;
-pub(super) mod deleted;
-mod each_server;
-pub(super) mod exec;
-pub(super) mod files;
-pub(super) mod forwards;
-pub(super) mod host_servers;
-mod idle;
-pub(super) mod images;
-pub(super) mod metrics;
-pub(super) mod networks;
-pub(super) mod new_customer;
-mod options;
-pub(super) mod outages;
-pub(super) mod overview;
-pub(super) mod phones;
-pub(super) mod ports;
-mod probes;
-pub(super) mod quotas;
-pub(super) mod readiness;
-pub(super) mod repositories;
-pub(super) mod root_password;
-pub(super) mod schedules;
-pub(super) mod screen;
-pub(super) mod server;
-mod server_access;
-pub(super) mod server_list;
-mod setup;
-pub(super) mod sites;
-pub(super) mod snapshots;
-pub(super) mod storage;
-pub(super) mod switch;
-pub(super) mod tasks;
-pub(super) mod test_call;
-pub(super) mod usage;
-mod user_data;
-mod websocket;
-
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
@@ -77,14 +31,14 @@ use crate::write::IdempotentWrite;
 /// The minimum length of an id prefix that identifies a task, a run or a recovery point.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
 /// The most characters in the name of a server, a network or a site.
-const MAX_NAME_LENGTH: usize = 31;
+pub(super) const MAX_NAME_LENGTH: usize = 31;
 
-fn requested_page(call: &Call, query: UrlQuery<PageQuery>) -> Result<Page, ApiError> {
+pub(super) fn requested_page(call: &Call, query: UrlQuery<PageQuery>) -> Result<Page, ApiError> {
     let PageQuery { page, per } = call.query(query)?;
     page::parse(page, per)
 }
 
-fn paginate<T, K: std::hash::Hash>(
+pub(super) fn paginate<T, K: std::hash::Hash>(
     pages: &crate::pages::Pages,
     compute_view: ComputeView<'_>,
     rows: Vec<T>,
@@ -111,7 +65,7 @@ pub(super) fn find_server(
 }
 
 /// Finds the only one of `ids` that starts with `prefix`. An ambiguous prefix is not found.
-fn find_by_prefix<T: Ord + ToString>(
+pub(super) fn find_by_prefix<T: Ord + ToString>(
     kind: &'static str,
     ids: impl Iterator<Item = T>,
     prefix: &str,
@@ -127,21 +81,22 @@ fn find_by_prefix<T: Ord + ToString>(
     Ok(only.ok_or_else(|| Refused::NotFound(kind, prefix.to_owned()))?)
 }
 
-fn find_point(
+pub(super) fn find_point(
     views: &ReadModels,
     rights: &Rights,
     id_prefix: &str,
 ) -> Result<RecoveryPointId, ApiError> {
     let visible = views
         .compute
-        .inventory().points()
+        .inventory()
+        .points()
         .filter(|point| rights.has_access_to(&point.profile.customer));
     find_by_prefix("recovery point", visible.map(|point| point.id), id_prefix)
 }
 
 /// Finds a snapshot, a recovery point or a backup of one server: by its label, or else by the
 /// first digits of its id.
-fn find_point_of(
+pub(super) fn find_point_of(
     views: &ReadModels,
     server: ServerId,
     label_or_id: &str,
@@ -149,13 +104,19 @@ fn find_point_of(
     let by_id = || {
         find_by_prefix(
             "snapshot",
-            views.compute.inventory().points_of(server).iter().map(|point| point.id),
+            views
+                .compute
+                .inventory()
+                .points_of(server)
+                .iter()
+                .map(|point| point.id),
             label_or_id,
         )
     };
     views
         .compute
-        .copies().snapshot_by_label(server, label_or_id)
+        .copies()
+        .snapshot_by_label(server, label_or_id)
         .map_or_else(by_id, |point| Ok(point.id))
 }
 
@@ -182,12 +143,12 @@ pub(super) fn find_host(app: &App, field: &str, name_or_id: &str) -> Result<Host
 }
 
 /// Whether a request leaves the choice of a host to the cluster. A real host may be named `auto`.
-fn is_automatic_host(app: &App, host_name: &str) -> bool {
+pub(super) fn is_automatic_host(app: &App, host_name: &str) -> bool {
     host_name == "auto" && find_host(app, "host", host_name).is_err()
 }
 
 /// Finds the named host, or returns the host that handles the request if no name is given.
-fn named_or_local_host(app: &App, name_or_id: Option<&str>) -> Result<HostId, ApiError> {
+pub(super) fn named_or_local_host(app: &App, name_or_id: Option<&str>) -> Result<HostId, ApiError> {
     name_or_id.map_or_else(
         || Ok(app.ports.reads.cluster().this_host),
         |name_or_id| find_host(app, "host", name_or_id),
@@ -195,7 +156,7 @@ fn named_or_local_host(app: &App, name_or_id: Option<&str>) -> Result<HostId, Ap
 }
 
 /// Whether the rules accept a text as the name of a server, a network or a site.
-fn is_valid_name(text: &str) -> bool {
+pub(super) fn is_valid_name(text: &str) -> bool {
     let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
     (1..=MAX_NAME_LENGTH).contains(&text.len())
         && !text.starts_with('-')
@@ -204,7 +165,7 @@ fn is_valid_name(text: &str) -> bool {
 
 /// Refuses a caller who cannot access every customer. Call it before contacting anything outside
 /// the log.
-fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
+pub(super) fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all customers; ask an administrator of all";
     rights
         .has_access_to_all()
@@ -213,14 +174,14 @@ fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
 }
 
 /// Parses a request field such as an IP address. `form` describes a valid value in the error.
-fn parse_field<T: FromStr>(field: &str, text: &str, form: &str) -> Result<T, ApiError> {
+pub(super) fn parse_field<T: FromStr>(field: &str, text: &str, form: &str) -> Result<T, ApiError> {
     text.trim()
         .parse()
         .map_err(|_| ApiError::invalid_field(field, format!("{} is not {form}", quoted(text))))
 }
 
 /// Parses a request field that must be the name of one of the `choices`.
-fn parse_choice<T: Copy>(
+pub(super) fn parse_choice<T: Copy>(
     field: &str,
     text: &str,
     choices: &[T],
@@ -247,12 +208,12 @@ impl Call {
     /// Waits until this host has applied the latest log entries, so that a name just created
     /// through another host is found. A missing quorum is ignored here: the write that follows
     /// reports it.
-    async fn catch_up_with_log(&mut self) {
+    pub(super) async fn catch_up_with_log(&mut self) {
         self.app.ports.reads.confirm().await;
     }
 
     /// Finds the server named in the URL path, after catching up with the cluster's log.
-    async fn server(&mut self) -> Result<ServerId, ApiError> {
+    pub(super) async fn server(&mut self) -> Result<ServerId, ApiError> {
         self.catch_up_with_log().await;
         find_server(
             &self.app.ports.reads.views(),
@@ -262,7 +223,7 @@ impl Call {
     }
 
     /// Submits a command that starts no task, and responds with its log index.
-    async fn submit_compute(
+    pub(super) async fn submit_compute(
         self,
         status: StatusCode,
         command: ComputeCommand,
@@ -271,7 +232,7 @@ impl Call {
     }
 
     /// Submits several commands that take effect together or not at all.
-    async fn submit_together(
+    pub(super) async fn submit_together(
         self,
         status: StatusCode,
         changes: Vec<ComputeCommand>,
@@ -281,13 +242,16 @@ impl Call {
     }
 
     /// Submits a command, and responds with the id of the task that the command has started.
-    async fn submit_task(self, command: ComputeCommand) -> Result<Reply<StartedTask>, ApiError> {
+    pub(super) async fn submit_task(
+        self,
+        command: ComputeCommand,
+    ) -> Result<Reply<StartedTask>, ApiError> {
         let started = self.start_task(command).await?;
         accepted_response(&started, &started)
     }
 
     /// Submits a command, and returns the ids of the task that it has started and of its server.
-    async fn start_task(self, command: ComputeCommand) -> Result<StartedTask, ApiError> {
+    pub(super) async fn start_task(self, command: ComputeCommand) -> Result<StartedTask, ApiError> {
         let write = self.idempotent_write()?;
         let app = std::sync::Arc::clone(&self.app);
         let max_wait = self.wait();
@@ -296,7 +260,7 @@ impl Call {
     }
 
     /// Submits a command that starts or stops a server, and waits as long as the caller has asked.
-    async fn submit_power_change(
+    pub(super) async fn submit_power_change(
         self,
         server: ServerId,
         command: ComputeCommand,
@@ -307,7 +271,8 @@ impl Call {
         let is_done = |views: &ReadModels| {
             views
                 .compute
-                .inventory().server(server)
+                .inventory()
+                .server(server)
                 .is_none_or(|server| has_settled_power_state(views, server))
         };
         super::waiting::until(&app, max_wait, is_done).await;
@@ -316,13 +281,19 @@ impl Call {
 }
 
 /// Whether a server has reached its desired power state, or has failed to.
-fn has_settled_power_state(views: &ReadModels, server: &projections::inventory::Server) -> bool {
+pub(super) fn has_settled_power_state(
+    views: &ReadModels,
+    server: &projections::inventory::Server,
+) -> bool {
     use projections::inventory::ServerPhase::{Failed, Running, Stopped};
-    matches!(views.compute.inventory().state_of(server), Running | Stopped | Failed)
+    matches!(
+        views.compute.inventory().state_of(server),
+        Running | Stopped | Failed
+    )
 }
 
 /// The answer to a request that has started a task, with that task as its `Location`.
-fn accepted_response<T: serde::Serialize>(
+pub(super) fn accepted_response<T: serde::Serialize>(
     started: &StartedTask,
     body: &T,
 ) -> Result<Reply<T>, ApiError> {
@@ -339,7 +310,11 @@ fn accepted_response<T: serde::Serialize>(
 
 /// Waits until a task has ended and its server is in its desired state, and returns the task's
 /// state.
-async fn await_task(app: &App, started: StartedTask, max_wait: std::time::Duration) -> StartedTask {
+pub(super) async fn await_task(
+    app: &App,
+    started: StartedTask,
+    max_wait: std::time::Duration,
+) -> StartedTask {
     let Some(id) = started.task.as_deref().and_then(TaskId::parse) else {
         return started;
     };
@@ -347,7 +322,8 @@ async fn await_task(app: &App, started: StartedTask, max_wait: std::time::Durati
     let views = app.ports.reads.views();
     let task = views
         .compute
-        .inventory().task(id)
+        .inventory()
+        .task(id)
         .map(|task| ComputeView::new(&views, views.last_accepted_at()).task(task));
     StartedTask {
         state: task.as_ref().map(|task| task.state.clone()),
@@ -356,31 +332,43 @@ async fn await_task(app: &App, started: StartedTask, max_wait: std::time::Durati
     }
 }
 
-fn is_task_done(views: &ReadModels, id: TaskId) -> bool {
-    views.compute.inventory().task(id).is_none_or(|task| match &task.end {
-        Some((_, log_format::event::TaskOutcome::Completed)) if task.work.target().is_none() => {
-            task.server()
-                .and_then(|server| views.compute.inventory().server(server))
-                .is_none_or(|server| has_settled_power_state(views, server))
-        }
-        end => end.is_some(),
-    })
+pub(super) fn is_task_done(views: &ReadModels, id: TaskId) -> bool {
+    views
+        .compute
+        .inventory()
+        .task(id)
+        .is_none_or(|task| match &task.end {
+            Some((_, log_format::event::TaskOutcome::Completed))
+                if task.work.target().is_none() =>
+            {
+                task.server()
+                    .and_then(|server| views.compute.inventory().server(server))
+                    .is_none_or(|server| has_settled_power_state(views, server))
+            }
+            end => end.is_some(),
+        })
 }
 
-async fn start_task(
+pub(super) async fn start_task(
     app: &App,
     write: &IdempotentWrite,
     command: ComputeCommand,
 ) -> Result<StartedTask, ApiError> {
     request_missing_bridge_reports(app).await;
-    let index = probes::submit_after_probing(app, write, CommandBody::compute(command)).await?;
+    let index =
+        super::networks::probes::submit_after_probing(app, write, CommandBody::compute(command))
+            .await?;
     Ok(task_started_by(app, write, index))
 }
 
 /// The task that a write has started in this entry.
-fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> StartedTask {
+pub(super) fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> StartedTask {
     let views = app.ports.reads.views();
-    let started = views.compute.inventory().tasks().find(|task| task.command == write.id);
+    let started = views
+        .compute
+        .inventory()
+        .tasks()
+        .find(|task| task.command == write.id);
     let task = started.map(|task| task.id.to_string());
     let server = started.and_then(Task::server).map(|id| id.to_string());
     let is_new = |task: &&Task| {
@@ -403,13 +391,20 @@ fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> Start
 
 /// Asks hosts to report again on bridges that the log lists as missing, since one may have been set
 /// up a moment ago.
-async fn request_missing_bridge_reports(app: &App) {
-    let hosts = Vec::from_iter(app.ports.reads.views().compute.networks().hosts_without_a_bridge());
+pub(super) async fn request_missing_bridge_reports(app: &App) {
+    let hosts = Vec::from_iter(
+        app.ports
+            .reads
+            .views()
+            .compute
+            .networks()
+            .hosts_without_a_bridge(),
+    );
     request_bridge_reports(app, hosts).await;
 }
 
 /// Asks each of these hosts that is active to report the state of its bridges to the log.
-async fn request_bridge_reports(app: &App, mut hosts: Vec<HostId>) {
+pub(super) async fn request_bridge_reports(app: &App, mut hosts: Vec<HostId>) {
     {
         let views = app.ports.reads.views();
         hosts.retain(|host| ComputeView::new(&views, views.last_accepted_at()).is_active(*host));
@@ -423,7 +418,7 @@ async fn request_bridge_reports(app: &App, mut hosts: Vec<HostId>) {
 }
 
 /// Fetches from the hosts the progress of the running tasks that `is_shown` selects.
-async fn fetch_task_progress(
+pub(super) async fn fetch_task_progress(
     app: &App,
     is_shown: impl Fn(&Task) -> bool,
 ) -> Vec<(TaskId, Progress)> {
@@ -432,7 +427,8 @@ async fn fetch_task_progress(
         let compute_view = ComputeView::new(&views, views.last_accepted_at());
         views
             .compute
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .filter(|task| is_shown(task))
             .map(Task::host)
             .filter(|host| compute_view.is_active(*host))

@@ -1,5 +1,11 @@
 //! The list of customers. The routes about one customer are in `compute`.
 
+pub(super) mod lifecycle;
+pub(super) mod new_customer;
+pub(super) mod protection;
+pub(super) mod quotas;
+pub(super) mod usage;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -10,10 +16,10 @@ use projections::access::Rights;
 use projections::protection::SortOrder;
 
 use super::call::Call;
-use super::compute::phones::FetchedHealth;
 use super::read_context::ReadContext;
 use super::respond::Reply;
 use super::route::{Binding, bind};
+use super::servers::phones::FetchedHealth;
 use crate::dto::compute::{ComputeView, ServerRow, health_of_rows};
 use crate::dto::page::{self, NameSearch, sort_rows};
 use crate::error::ApiError;
@@ -195,7 +201,8 @@ fn add_health(
     let servers = compute_view.server_rows(
         compute_view
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| servers_by_customer.contains_key(&server.profile.customer)),
     );
     let failing_over = compute_view.servers_that_would_fail_over(&servers, cluster);

@@ -110,7 +110,8 @@ pub(super) fn of_dropping_at(
 pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) -> Option<String> {
     let servers: BTreeMap<IpAddr, &Server> = views
         .compute
-        .inventory().servers_with_address()
+        .inventory()
+        .servers_with_address()
         .filter(|(_, server)| server.is_on && server.profile.customer == customer)
         .collect();
     let mut by_server: BTreeMap<&str, Vec<KnownSourceState>> = BTreeMap::new();
@@ -252,7 +253,10 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     let CallRetention {
         message_days,
         summary_days,
-    } = views.compute.customers().call_retention(wanted.customer.as_deref());
+    } = views
+        .compute
+        .customers()
+        .call_retention(wanted.customer.as_deref());
     let older = |what: &str, days: u16| match days {
         0 => format!("all {what}"),
         1 => format!("the {what} that are older than 1 day"),

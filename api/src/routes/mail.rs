@@ -1,5 +1,8 @@
 //! Routes that configure the mail server, test it and the webhook, and preview mails.
 
+pub(super) mod notifications;
+pub(super) mod outbox;
+
 use api_types::access::Written;
 use api_types::cluster::{
     self, Letter, MailSettings, PostLoginMail, PostMailTest, PutMailServer, PutOauth, Trial,
@@ -16,10 +19,10 @@ use projections::mail::check_address;
 use projections::mail::google_secret::GoogleSecret;
 use projections::model::CommandBody;
 
+use super::access::users::read_present;
 use super::call::Call;
 use super::respond::{self, Reply};
 use super::route::{Binding, Unsuccessful, bind};
-use super::users::read_present;
 use crate::credentials;
 use crate::error::{ApiError, Code};
 use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};

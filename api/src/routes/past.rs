@@ -24,7 +24,9 @@ pub(super) fn parse_at(parameter: &'static str, text: &str) -> Result<IndexOrTim
 
 /// The instant at which a time begins; for a day, its midnight in UTC.
 pub(super) fn parse_instant(text: &str) -> Option<Timestamp> {
-    projections::common::times::parse(text).ok().map(|span| span.first)
+    projections::common::times::parse(text)
+        .ok()
+        .map(|span| span.first)
 }
 
 /// Converts the error for the client.

@@ -30,45 +30,57 @@ pub(super) struct FakeHealth(pub(super) Arc<World>);
 
 impl Health for FakeHealth {
     fn own_report(&self) -> Arc<HostHealth> {
-        let servers = self.0.views().compute.inventory().server_named("bank1").map(|server| {
-            let endings = ServerEndings {
-                count: 2,
-                cause: "exit code 1".to_owned(),
-                at: server.created_at.into(),
-                last_output: vec!["a secret".to_owned()],
-                ..ServerEndings::default()
-            };
-            let condition = Some(ServerCondition::KeepsEnding);
-            let endings = Some(endings);
-            (
-                server.id.to_string(),
-                ServerHealth {
-                    peers: Vec::new(),
-                    log_since: server.condition.1,
-                    connection: None,
-                    condition,
-                    service: Default::default(),
-                    endings,
-                },
-            )
-        });
-        let busy = self.0.views().compute.inventory().server_named("busy").map(|server| {
-            let service = Service {
-                calls: Some(2),
-                ..Service::default()
-            };
-            (
-                server.id.to_string(),
-                ServerHealth {
-                    peers: Vec::new(),
-                    log_since: server.condition.1,
-                    connection: None,
-                    condition: None,
-                    service,
-                    endings: None,
-                },
-            )
-        });
+        let servers = self
+            .0
+            .views()
+            .compute
+            .inventory()
+            .server_named("bank1")
+            .map(|server| {
+                let endings = ServerEndings {
+                    count: 2,
+                    cause: "exit code 1".to_owned(),
+                    at: server.created_at.into(),
+                    last_output: vec!["a secret".to_owned()],
+                    ..ServerEndings::default()
+                };
+                let condition = Some(ServerCondition::KeepsEnding);
+                let endings = Some(endings);
+                (
+                    server.id.to_string(),
+                    ServerHealth {
+                        peers: Vec::new(),
+                        log_since: server.condition.1,
+                        connection: None,
+                        condition,
+                        service: Default::default(),
+                        endings,
+                    },
+                )
+            });
+        let busy = self
+            .0
+            .views()
+            .compute
+            .inventory()
+            .server_named("busy")
+            .map(|server| {
+                let service = Service {
+                    calls: Some(2),
+                    ..Service::default()
+                };
+                (
+                    server.id.to_string(),
+                    ServerHealth {
+                        peers: Vec::new(),
+                        log_since: server.condition.1,
+                        connection: None,
+                        condition: None,
+                        service,
+                        endings: None,
+                    },
+                )
+            });
         Arc::new(HostHealth {
             servers: servers.into_iter().chain(busy).collect(),
             ..HostHealth::default()
@@ -137,7 +149,8 @@ impl AlertFixture {
             .world
             .views()
             .compute
-            .inventory().server_named("pbx1")
+            .inventory()
+            .server_named("pbx1")
             .unwrap()
             .place
             .host;
@@ -159,7 +172,14 @@ impl AlertFixture {
         let mut findings = Findings::default();
         world.advance(Duration::from_secs(seconds));
         for name in silent {
-            let about = AlertTarget::server(world.views().compute.inventory().server_named(name).unwrap());
+            let about = AlertTarget::server(
+                world
+                    .views()
+                    .compute
+                    .inventory()
+                    .server_named(name)
+                    .unwrap(),
+            );
             findings.add(
                 about.alert(
                     AlertKind::ServerSilent,
@@ -531,7 +551,8 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
             host.world
                 .views()
                 .compute
-                .inventory().server_named("pbx1")
+                .inventory()
+                .server_named("pbx1")
                 .unwrap()
                 .clone()
         };
@@ -551,7 +572,8 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
                 .world
                 .views()
                 .compute
-                .inventory().tasks()
+                .inventory()
+                .tasks()
                 .filter(is_restart)
                 .count();
             run_due_steps(&host);

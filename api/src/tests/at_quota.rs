@@ -193,7 +193,12 @@ fn resources_used(host: &Host) -> [u64; 5] {
         Resource::Disk,
         Resource::Addresses,
     ]
-    .map(|resource| views.compute.customers().amount_used(&views.accounts, "bank", resource))
+    .map(|resource| {
+        views
+            .compute
+            .customers()
+            .amount_used(&views.accounts, "bank", resource)
+    })
 }
 
 #[tokio::test]
@@ -259,7 +264,8 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
             }
         }
         assert!(
-            outcome == Outcome::Free || host.world.views().compute.inventory().tasks().count() == tasks,
+            outcome == Outcome::Free
+                || host.world.views().compute.inventory().tasks().count() == tasks,
             "{description}"
         );
         assert!(

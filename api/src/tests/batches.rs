@@ -35,7 +35,8 @@ impl FailoverFixture {
             .world
             .views()
             .compute
-            .inventory().server_named(name)
+            .inventory()
+            .server_named(name)
             .unwrap()
             .clone();
         self.report(
@@ -163,7 +164,8 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
             .world
             .views()
             .compute
-            .inventory().server_named(name)
+            .inventory()
+            .server_named(name)
             .unwrap()
             .place
             .host
@@ -193,7 +195,8 @@ async fn a_move_that_waits_for_a_call_holds_up_no_other() {
             .world
             .views()
             .compute
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .filter(|task| task.awaits_idle())
             .count(),
         5
@@ -209,7 +212,8 @@ async fn copies_share_a_run_and_each_server_has_its_own_result() {
             .world
             .views()
             .compute
-            .copies().plan("fast")
+            .copies()
+            .plan("fast")
             .unwrap()
             .runs
             .len()
@@ -467,7 +471,8 @@ async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() 
         .world
         .views()
         .compute
-        .inventory().batches()
+        .inventory()
+        .batches()
         .next()
         .unwrap()
         .order

@@ -190,7 +190,8 @@ pub(super) fn run_due_steps(host: &Host) {
             .world
             .views()
             .compute
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .find_map(|task| Some((task.id, task.step()?)));
         let Some((task, step)) = due else { return };
         submit_report(

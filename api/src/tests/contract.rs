@@ -36,7 +36,7 @@ fn document_and_route_table_have_the_same_routes() {
         .collect();
     assert_eq!(documented, routed);
     assert_eq!(routed.len(), routes().count(), "every route has one row");
-    assert_eq!(document["servers"][0]["url"], crate::routes::PREFIX);
+    assert_eq!(document["servers"][0]["url"], api_types::routes::PREFIX);
 }
 
 #[test]
@@ -59,9 +59,9 @@ fn every_code_is_documented_and_every_reference_resolves() {
     }
     // The codes of the rules must be documented, too.
     let rejections = [
-        include_str!("../../../projections/src/decide/rejection.rs"),
-        include_str!("../../../projections/src/decide/access/refused.rs"),
-        include_str!("../../../projections/src/license/refused.rs"),
+        include_str!("../../../projections/src/common/rejection.rs"),
+        include_str!("../../../projections/src/common/refused.rs"),
+        include_str!("../../../projections/src/common/license_refused.rs"),
     ];
     let rejections = rejections
         .iter()

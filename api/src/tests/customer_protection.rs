@@ -44,7 +44,8 @@ fn guess_passwords(host: &Host, source: &str, server: &str) {
         .world
         .views()
         .compute
-        .inventory().server_named(server)
+        .inventory()
+        .server_named(server)
         .unwrap()
         .profile
         .addresses()
@@ -451,7 +452,8 @@ async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_o
             .world
             .views()
             .compute
-            .inventory().server_named(server)
+            .inventory()
+            .server_named(server)
             .unwrap()
             .profile
             .addresses()

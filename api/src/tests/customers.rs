@@ -146,7 +146,8 @@ async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() 
         ["bank1", "spare"].map(|name| {
             crate::ports::Reads::views(&*host.world)
                 .compute
-                .inventory().server_named(name)
+                .inventory()
+                .server_named(name)
                 .unwrap()
                 .is_on
         })

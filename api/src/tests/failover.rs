@@ -88,7 +88,14 @@ impl FailoverFixture {
     }
 
     fn set_policy(&self, host: HostId, policy: LeasePolicy) {
-        let replaced = self.host.world.views().compute.inventory().leases_of(host).since;
+        let replaced = self
+            .host
+            .world
+            .views()
+            .compute
+            .inventory()
+            .leases_of(host)
+            .since;
         self.report(
             host,
             Report::LeasePolicy {
@@ -154,8 +161,15 @@ impl FailoverFixture {
         let (host, task, step) = {
             let compute = &self.host.world.views().compute;
             let task = compute
-                .inventory().open_tasks()
-                .find(|task| task.server() == compute.inventory().server_named(name).map(|server| server.id))
+                .inventory()
+                .open_tasks()
+                .find(|task| {
+                    task.server()
+                        == compute
+                            .inventory()
+                            .server_named(name)
+                            .map(|server| server.id)
+                })
                 .unwrap();
             (task.host(), task.id, task.step().unwrap())
         };
@@ -188,7 +202,8 @@ impl FailoverFixture {
             .world
             .views()
             .compute
-            .inventory().server_named(name)
+            .inventory()
+            .server_named(name)
             .unwrap()
             .id;
         self.report(A, Report::FailOver(id));
@@ -202,7 +217,8 @@ impl FailoverFixture {
                 .world
                 .views()
                 .compute
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .map(|task| task.id),
         );
         for task in waiting {

@@ -31,7 +31,8 @@ async fn on_one_switch() -> FailoverFixture {
         .world
         .views()
         .compute
-        .networks().network("LAN")
+        .networks()
+        .network("LAN")
         .unwrap()
         .clone();
     for host in [A, B] {
@@ -48,14 +49,13 @@ fn arm_gateway_fence(fixture: &FailoverFixture) {
         report_probed_path(fixture, host, None);
     }
     fixture.report(A, Report::Due);
-    let stages = {
-        let compute = &fixture.host.world.views().compute;
-        Vec::from_iter(
-            compute
-                .inventory().servers()
-                .filter_map(|server| Some((server.id, compute.failover().fence_of(server.id)?.since))),
-        )
-    };
+    let stages =
+        {
+            let compute = &fixture.host.world.views().compute;
+            Vec::from_iter(compute.inventory().servers().filter_map(|server| {
+                Some((server.id, compute.failover().fence_of(server.id)?.since))
+            }))
+        };
     fixture.report(B, Report::Fencing(FencingReport::Staged(stages)));
 }
 
@@ -129,7 +129,8 @@ async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
         .world
         .views()
         .compute
-        .inventory().server_named("busy")
+        .inventory()
+        .server_named("busy")
         .unwrap()
         .id;
     for (answer, state, expected_start) in [

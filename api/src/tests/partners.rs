@@ -169,7 +169,8 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
         .world
         .views()
         .compute
-        .inventory().server_named("pbx1")
+        .inventory()
+        .server_named("pbx1")
         .unwrap()
         .profile
         .nics[0]

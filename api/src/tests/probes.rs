@@ -22,7 +22,14 @@ async fn host_with_bridged_network(name: &str) -> Host {
         .post("/api/v1/networks", &form)
         .await
         .ok();
-    let network = host.world.views().compute.networks().network(name).unwrap().clone();
+    let network = host
+        .world
+        .views()
+        .compute
+        .networks()
+        .network(name)
+        .unwrap()
+        .clone();
     submit_report(&host, Report::Bridges(vec![(network, BridgeState::Other)]));
     host
 }
@@ -31,7 +38,8 @@ fn has_address(host: &Host, server: &str, last: u8) -> bool {
     host.world
         .views()
         .compute
-        .inventory().server_named(server)
+        .inventory()
+        .server_named(server)
         .unwrap()
         .profile
         .has_address([10, 9, 0, last].into())

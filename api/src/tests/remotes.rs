@@ -506,7 +506,15 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     assert!(!tenant.get("/api/v1/datasets").await.body.contains("cloud"));
 
     assert_eq!(alerts_of_kind(&host, "repository-failing"), 0);
-    let task = host.world.views().compute.inventory().open_tasks().next().unwrap().id;
+    let task = host
+        .world
+        .views()
+        .compute
+        .inventory()
+        .open_tasks()
+        .next()
+        .unwrap()
+        .id;
     let result = Err(Problem::new(ProblemCode::Invalid, "wrong password"));
     submit_report(
         &host,

@@ -38,7 +38,8 @@ impl ResourceMetrics for FakeMetrics {
             .0
             .views()
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .map(|server| (server.id, resource_metrics.clone()))
             .collect();
         let host = HostLoad {
@@ -102,7 +103,8 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
         .world
         .views()
         .compute
-        .inventory().server_named("bank1")
+        .inventory()
+        .server_named("bank1")
         .unwrap()
         .profile
         .customer

@@ -55,7 +55,8 @@ async fn host_as_target_site() -> Host {
         .world
         .views()
         .compute
-        .inventory().server_named("pbx1")
+        .inventory()
+        .server_named("pbx1")
         .unwrap()
         .profile
         .clone();
@@ -378,7 +379,14 @@ async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
     );
     assert_eq!(alerts(), [1, 0]);
 
-    let id = host.world.views().compute.inventory().server_named("pbx1").unwrap().id;
+    let id = host
+        .world
+        .views()
+        .compute
+        .inventory()
+        .server_named("pbx1")
+        .unwrap()
+        .id;
     report_answer(&host, Ok(vec![id]));
     assert_eq!(alerts(), [0, 1]);
     assert_eq!(

@@ -18,7 +18,8 @@ async fn a_customer_calls_his_own_server_and_no_answer_shows_the_password() {
         .world
         .views()
         .compute
-        .inventory().server_named("bank1")
+        .inventory()
+        .server_named("bank1")
         .unwrap()
         .clone();
     submit_report(

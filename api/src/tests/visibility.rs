@@ -98,7 +98,8 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_cust
     for (customer, expected_events) in [("system", 1), ("bank", 0)] {
         let subject = views
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .find(|server| server.profile.customer == customer)
             .unwrap()
             .subject();

@@ -269,7 +269,13 @@ impl RouteFixture {
                 self.last_answer = json!({ "secret": offer["secret"], "code": code });
             }
             "the hosts make the bridge of inner" => {
-                let network = world.views().compute.networks().network("inner").unwrap().clone();
+                let network = world
+                    .views()
+                    .compute
+                    .networks()
+                    .network("inner")
+                    .unwrap()
+                    .clone();
                 for host in [A, B] {
                     self.site.report(
                         host,
@@ -279,7 +285,15 @@ impl RouteFixture {
             }
             "main sends a server" => self.receive_server(),
             "offsite takes bare over" => {
-                let taken_over = Ok(vec![world.views().compute.inventory().server_named("bare").unwrap().id]);
+                let taken_over = Ok(vec![
+                    world
+                        .views()
+                        .compute
+                        .inventory()
+                        .server_named("bare")
+                        .unwrap()
+                        .id,
+                ]);
                 self.submit_remote_report(RemoteReport::SiteAnswered {
                     site: "offsite".to_owned(),
                     reported: Vec::new(),
@@ -302,7 +316,8 @@ impl RouteFixture {
         let spec = world
             .views()
             .compute
-            .inventory().server_named("bare")
+            .inventory()
+            .server_named("bare")
             .unwrap()
             .profile
             .clone();

@@ -20,7 +20,10 @@ use log_format::ids::{
 use log_format::time::Timestamp;
 use projections::access::Caller;
 use projections::cluster::SystemTest;
-use projections::cluster::host_status::{DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, Presence, ProtectionTest, SensorStatus, TestedSystem};
+use projections::cluster::host_status::{
+    DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, Presence, ProtectionTest,
+    SensorStatus, TestedSystem,
+};
 use projections::common::Refusal;
 use projections::model::backtest::Backtest;
 use projections::model::projection::Progress;

@@ -5,8 +5,7 @@ use log_format::event::{
     UserStatus,
 };
 
-use crate::common::quoted_text;
-use crate::common::{counted, moment, quoted_name};
+use crate::common::{counted, moment, quoted_name, quoted_text};
 
 pub(crate) fn describe(event: &AccountEvent) -> String {
     match event {

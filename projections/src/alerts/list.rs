@@ -16,12 +16,12 @@ use super::{cluster, hosts, readiness, remotes, responsible_host, servers};
 use crate::cluster::HostState;
 use crate::cluster::cluster_view::ClusterView;
 use crate::common::AlertKind;
-use crate::copies::alerts as copies;
-use crate::failover::alerts::{faults, fencing, hosts_away as failover};
+use crate::failover::alerts::{faults, fencing, hosts_away, returns};
 use crate::inventory::Findings;
 use crate::model::ReadModels;
 use crate::networks::alerts::{certificates, routes};
-use crate::protection::alerts as fraud;
+use crate::servers::alerts::{reachability, test_calls};
+use crate::{copies, protection, tasks};
 
 /// The problems that every host can see. The leader turns them into alerts.
 pub fn shared_findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Findings {
@@ -40,10 +40,10 @@ fn findings_about(
     let mut findings = Findings::default();
     findings.found.extend(cluster::cluster_alerts(views, now));
     hosts::find(hosting, cluster, &mut findings);
-    failover::find(context, compute.failover(), &mut findings);
+    hosts_away::find(context, compute.failover(), &mut findings);
     servers::find(hosting, &mut findings);
     remotes::find(hosting, &mut findings);
-    copies::find(
+    copies::alerts::find(
         context,
         compute.copies(),
         cluster,
@@ -52,12 +52,12 @@ fn findings_about(
     );
     faults::find(context, compute.failover(), &mut findings);
     fencing::find(context, compute.failover(), &mut findings);
-    fraud::find(context, hosting.fraud_facts(), &mut findings);
-    crate::failover::find(context, compute.failover(), &mut findings);
-    crate::tasks::find(context, &mut findings);
-    crate::servers::find(context, compute.servers(), &mut findings);
+    protection::alerts::find(context, hosting.fraud_facts(), &mut findings);
+    returns::find(context, compute.failover(), &mut findings);
+    tasks::alerts::find(context, &mut findings);
+    test_calls::find(context, compute.servers(), &mut findings);
     routes::find(context, compute.networks(), &mut findings);
-    crate::servers::alerts::reachability::find(context, compute.networks(), &mut findings);
+    reachability::find(context, compute.networks(), &mut findings);
     certificates::find_alerts(context, compute.networks(), &mut findings);
     if only_servers.is_none() {
         readiness::find(hosting, cluster, &mut findings);

@@ -1,4 +1,6 @@
-//! Alerts. Hosts report facts, and this module alone makes alerts of them and of the log.
+//! Alerts. Hosts report facts, and this module makes alerts of them and of the log. It collects the
+//! findings of each subject's `alerts`, and adds those that span subjects. The
+//! [`readiness_report`] and the texts of mails are here too, since they draw on all subjects.
 //!
 //! ```text
 //! log, pings ──────> findings ─────┐             ┌─> the log ─> mail, webhook
@@ -136,7 +138,9 @@ mod tests {
     use log_format::ids::ServerId;
 
     use super::*;
-    use crate::inventory::truncate_text;
+    use crate::common::{AlertKind, count_fitting_in_event};
+    use crate::inventory::alerts::truncate_text;
+    use crate::inventory::{AlertTarget, with_error};
 
     fn dead_host(servers: impl Iterator<Item = (String, String)>) -> Alert {
         let subject = |(name, customer)| Subject {

@@ -22,6 +22,7 @@ use super::responsible_host;
 use super::tracker::AT_LIMIT_PERCENT;
 use crate::cluster::cluster_view::ClusterView;
 use crate::common::AlertKind;
+use crate::common::times::DAY;
 use crate::inventory::alerts::disks;
 use crate::inventory::{AlertTarget, Findings, Server, ServerPhase, with_servers};
 use crate::model::Compute;
@@ -275,10 +276,7 @@ fn authority_expiry_alert(
         expires_at.to_string()
     );
     let remedy = "`palisade cluster authority rotate` replaces it";
-    let is_near = expires_at
-        <= hosting
-            .now
-            .after(crate::common::times::DAY * AUTHORITY_NOTICE_DAYS);
+    let is_near = expires_at <= hosting.now.after(DAY * AUTHORITY_NOTICE_DAYS);
     is_near.then(|| {
         AlertTarget::host(first_host.id, &first_host.name).alert(
             AlertKind::AuthorityEnding,
@@ -557,7 +555,7 @@ fn find_guest_problems(
     let is_recent = |kills: &&MemoryKills| {
         let ago = Duration::from_millis(kills.ago_millis);
         let id = target.id(AlertKind::OutOfMemory);
-        ago < crate::common::times::DAY
+        ago < DAY
             && !hosting
                 .views
                 .mail

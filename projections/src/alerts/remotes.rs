@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::tracker::AT_LIMIT_PERCENT;
 use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::format_seconds;
 
 use super::hosting::Hosting;
+use super::tracker::AT_LIMIT_PERCENT;
 use crate::common::AlertKind;
 use crate::copies::RepositoryState;
 use crate::inventory::{AlertTarget, Findings, Server, with_error, with_servers};

@@ -17,13 +17,15 @@ use log_format::event::{
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::cluster::HostsView;
-use crate::common::quoted_text;
-use crate::common::{actor_phrase, actor_sentence, capitalize, counted, format_network, moment};
+use crate::cluster::{self, HostsView};
+use crate::common::{
+    actor_phrase, actor_sentence, capitalize, counted, format_network, moment, quoted_text,
+};
 use crate::protection::incidents::is_unblocked_guessing;
 use crate::protection::{
     describe_attack, note_in_parentheses, times_phrase, why_guessing_is_not_blocked,
 };
+use crate::{access, mail};
 
 impl HostsView {
     /// Describes an event for readers who are new to the product.
@@ -36,12 +38,10 @@ impl HostsView {
             Event::Membership(event) => self.describe_membership(event),
             Event::Chapter(event) => self.describe_chapter(event),
             Event::Access(event) => self.describe_access(event),
-            Event::Account(event) => crate::access::describe(event),
-            Event::Mail(event) => {
-                crate::mail::describe(event, |attempt| self.host_phrase(attempt.host))
-            }
+            Event::Account(event) => access::describe(event),
+            Event::Mail(event) => mail::describe(event, |attempt| self.host_phrase(attempt.host)),
             Event::Feed(event) => describe_feed(event),
-            Event::License(event) => crate::cluster::describe(event),
+            Event::License(event) => cluster::describe(event),
             Event::Compute(event) => {
                 super::compute_text::describe(event, |host| self.host_phrase(host))
             }
@@ -417,7 +417,7 @@ fn describe_attack_event(event: &AttackEvent) -> String {
         AttackEvent::Noted(noted) => describe_note(noted),
         AttackEvent::PhonesSpared(spared) => format!(
             "A block of {} at {} lets {} through.",
-            crate::common::format_network(&network_of(spared.source, Scope::AroundPhones)),
+            format_network(&network_of(spared.source, Scope::AroundPhones)),
             spared.system,
             counted(spared.phones.len() as u64, "working phone")
         ),
@@ -529,7 +529,7 @@ fn describe_denylist(event: &DenylistEvent) -> String {
                     let network = network_of(*source, *scope);
                     format!(
                         "{}, except for its working phones,",
-                        crate::common::format_network(&network)
+                        format_network(&network)
                     )
                 }
                 Scope::Prefix(length) => format!("Network {source}/{length}"),
@@ -837,6 +837,7 @@ mod tests {
     use log_format::event::Text;
 
     use super::*;
+    use log_format::event::Actor;
 
     fn describe_denylist_event(event: DenylistEvent) -> String {
         HostsView::default().describe(&Event::Denylist(event))

@@ -2,7 +2,7 @@
 //!
 //! The audit log has no storage or folded state of its own. [`Record::of`] makes a record from one
 //! entry's events of the classes `Audit` and `Control`, so erasing attacks changes no record.
-//! [`Index`] finds records.
+//! [`Index`] finds records. `event_text` puts any event into words.
 //!
 //! The log is stored in *chapters*: runs of entries, each closed by a *seal* that holds its hash
 //! and its times.
@@ -33,4 +33,3 @@ pub use record::{Outcome, Record, Request};
 pub use search::{Entry, Found, Index, Log, Query, Span};
 pub use values::SettingHistory;
 pub use who::{Who, WhoKind};
-

@@ -60,7 +60,7 @@ pub struct HostRow {
     pub exclusion: Option<Exclusion>,
 }
 
-/// Folds the events of hosts; bounded by [`crate::decide::MAX_HOSTS`].
+/// Folds the events of hosts; bounded by [`super::MAX_HOSTS`].
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct HostsView {
     rows: BTreeMap<HostId, HostRow>,

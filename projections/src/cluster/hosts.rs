@@ -342,7 +342,7 @@ impl Hosts {
                         Exclusion::after_order(host.exclusion.as_ref(), order, accepted_at);
                 }
             }
-            // `dedupe.rs` tracks lost observations, and tests only concern read models.
+            // `model::dedupe` tracks lost observations, and tests only concern read models.
             HostEvent::SpoolDropped(_) | HostEvent::ProtectionTested(_) => return,
         }
         self.owners = self.compute_owners();

@@ -2,8 +2,7 @@
 
 use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Text};
 
-use crate::common::quoted_text;
-use crate::common::{actor_sentence, counted, moment};
+use crate::common::{actor_sentence, counted, moment, quoted_text};
 
 pub(crate) fn describe(event: &LicenseEvent) -> String {
     let quote = |text: &str| quoted_text(&Text::new(text.as_bytes()));

@@ -1,5 +1,6 @@
 //! Rules and state of the cluster itself: its hosts, how they join, its certificate authorities
-//! (CAs), its licence, and the log's chapters.
+//! (CAs), its licence, its settings, and the log's chapters and time. [`HostsView`],
+//! [`cluster_view`] and [`host_status`] describe the hosts for queries.
 //!
 //! A *chapter* is a run of log entries. The leader *cuts* it and then *seals* it with a hash that
 //! depends on the previous seal, and each host *witnesses* the seal by signing it. Host ids are

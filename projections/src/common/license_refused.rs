@@ -1,9 +1,8 @@
 //! Why a licence is refused, or refuses a host.
 
+use log_format::seal::hex;
 use log_format::time::Timestamp;
 use thiserror::Error;
-
-use log_format::seal::hex;
 
 use super::moment::moment;
 

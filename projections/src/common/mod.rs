@@ -1,4 +1,5 @@
-//! TODO
+//! What all subjects use: refusals and their texts, wording, addresses, times, limits, hashes and
+//! containers. Nothing here has state of its own in the log, or depends on a subject.
 
 mod address;
 mod alert_kinds;
@@ -48,4 +49,6 @@ pub(crate) use search::is_printable;
 pub use search::{Found, Page, TextFilter};
 pub(crate) use values::{check_email, check_name, check_text, is_visible_line};
 pub use values::{normalise_email, normalise_name, short_name, to_nfc, unicode_forms};
-pub(crate) use wording::{actor_phrase, actor_sentence, capitalize, counted, quoted_name, quoted_text};
+pub(crate) use wording::{
+    actor_phrase, actor_sentence, capitalize, counted, quoted_name, quoted_text,
+};

@@ -1,7 +1,6 @@
 //! Phrases that the sentences of all subjects use.
 
-use log_format::event::Actor;
-use log_format::event::Text;
+use log_format::event::{Actor, Text};
 
 /// Names the author in a sentence, such as `Administrator "ada" did it.`
 pub(crate) fn actor_sentence(by: &Actor, what: &str) -> String {

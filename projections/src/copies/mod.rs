@@ -60,8 +60,8 @@ use self::kept::{KeptServers, RememberedSettings};
 use self::points::PointChanges;
 use self::routine_state::Routines;
 use self::state::Deleted;
-use crate::inventory::Inventory;
-use crate::networks::Networks;
+use crate::inventory::{self, Inventory};
+use crate::networks::{self, Networks};
 use crate::sites::Sites;
 
 pub use command::{DefaultsChange, ScheduleDefinition};
@@ -133,13 +133,13 @@ pub struct Copies<'a> {
 /// Applies events to this subject's state, and to the subjects that it builds on.
 pub(crate) struct Fold<'a> {
     state: &'a mut State,
-    networks: crate::networks::Fold<'a>,
+    networks: networks::Fold<'a>,
 }
 
 /// Decides this subject's commands.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
-    pub(crate) base: &'a crate::inventory::Rules<'a>,
+    pub(crate) base: &'a inventory::Rules<'a>,
     pub(crate) copies: Copies<'a>,
 }
 
@@ -162,7 +162,7 @@ impl<'a> Copies<'a> {
 }
 
 impl<'a> Fold<'a> {
-    pub(crate) fn new(state: &'a mut State, networks: crate::networks::Fold<'a>) -> Self {
+    pub(crate) fn new(state: &'a mut State, networks: networks::Fold<'a>) -> Self {
         Self { state, networks }
     }
 
@@ -190,7 +190,7 @@ impl<'a> Fold<'a> {
         self.networks.networks()
     }
 
-    pub(crate) fn networks_mut(&mut self) -> &mut crate::networks::Fold<'a> {
+    pub(crate) fn networks_mut(&mut self) -> &mut networks::Fold<'a> {
         &mut self.networks
     }
 }
@@ -219,8 +219,8 @@ impl<'a> Rules<'a> {
         self.copies.networks()
     }
 
-    pub(crate) fn network_rules(self) -> crate::networks::Rules<'a> {
-        crate::networks::Rules {
+    pub(crate) fn network_rules(self) -> networks::Rules<'a> {
+        networks::Rules {
             base: self.base,
             networks: self.networks(),
         }

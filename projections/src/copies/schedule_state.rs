@@ -36,9 +36,9 @@ pub struct ScheduleState {
     /// Whether the schedule follows the cluster's defaults, and copies the servers that use them.
     pub follows_defaults: bool,
     /// The host to which the schedule last tried to copy each server since that server last moved.
-    pub(crate) copied_to: BTreeMap<ServerId, HostId>,
+    pub(super) copied_to: BTreeMap<ServerId, HostId>,
     /// The servers that have got another volume since the schedule last tried to copy them.
-    pub(crate) replaced: BTreeSet<ServerId>,
+    pub(super) replaced: BTreeSet<ServerId>,
 }
 
 impl ScheduleState {

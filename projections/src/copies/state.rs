@@ -67,7 +67,7 @@ pub(crate) struct Deleted {
     pub(super) schedules: Vec<String>,
     pub(crate) history: History,
     /// Whether a site had taken the server over, and so may still have it.
-    pub(crate) is_at_site: bool,
+    pub(super) is_at_site: bool,
     /// When the server was deleted; `None`: its backups do not expire.
     #[serde(default)]
     pub(super) deleted_at: Option<Timestamp>,

@@ -51,7 +51,7 @@ pub struct Unblock {
 #[serde(rename = "PartitionLists")]
 pub struct CustomerLists {
     pub(crate) entries: BTreeMap<IpNet, CustomerEntry>,
-    pub(crate) unblocks: BTreeMap<IpAddr, Unblock>,
+    pub(super) unblocks: BTreeMap<IpAddr, Unblock>,
     /// The countries that may reach the customer's systems.
     pub geo: GeoProtection,
 }

@@ -34,10 +34,10 @@ use serde::{Deserialize, Serialize};
 use self::kept::Kept;
 use self::limits::CustomerLimits;
 use self::lists::AllLists;
-use crate::copies::Copies;
-use crate::inventory::Inventory;
-use crate::networks::Networks;
-use crate::sites::Sites;
+use crate::copies::{self, Copies};
+use crate::inventory::{self, Inventory};
+use crate::networks::{self, Networks};
+use crate::sites::{self, Sites};
 
 pub use command::{
     CustomerCommand, DescriptionChange, NetworkOffer, RecordedSystem, RetentionChange,
@@ -85,13 +85,13 @@ pub struct Customers<'a> {
 /// Applies events to this subject's state, and to the subjects that it builds on.
 pub(crate) struct Fold<'a> {
     state: &'a mut State,
-    copies: crate::copies::Fold<'a>,
+    copies: copies::Fold<'a>,
 }
 
 /// Decides this subject's commands.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
-    pub(crate) base: &'a crate::inventory::Rules<'a>,
+    pub(crate) base: &'a inventory::Rules<'a>,
     pub(crate) customers: Customers<'a>,
 }
 
@@ -118,7 +118,7 @@ impl<'a> Customers<'a> {
 }
 
 impl<'a> Fold<'a> {
-    pub(crate) fn new(state: &'a mut State, copies: crate::copies::Fold<'a>) -> Self {
+    pub(crate) fn new(state: &'a mut State, copies: copies::Fold<'a>) -> Self {
         Self { state, copies }
     }
 
@@ -138,7 +138,7 @@ impl<'a> Fold<'a> {
         self.copies.sites()
     }
 
-    pub(crate) fn sites_mut(&mut self) -> &mut crate::sites::Fold<'a> {
+    pub(crate) fn sites_mut(&mut self) -> &mut sites::Fold<'a> {
         self.copies.sites_mut()
     }
 
@@ -146,7 +146,7 @@ impl<'a> Fold<'a> {
         self.copies.networks()
     }
 
-    pub(crate) fn networks_mut(&mut self) -> &mut crate::networks::Fold<'a> {
+    pub(crate) fn networks_mut(&mut self) -> &mut networks::Fold<'a> {
         self.copies.networks_mut()
     }
 
@@ -154,7 +154,7 @@ impl<'a> Fold<'a> {
         self.copies.copies()
     }
 
-    pub(crate) fn copies_mut(&mut self) -> &mut crate::copies::Fold<'a> {
+    pub(crate) fn copies_mut(&mut self) -> &mut copies::Fold<'a> {
         &mut self.copies
     }
 }
@@ -172,8 +172,8 @@ impl<'a> Rules<'a> {
         self.customers.sites()
     }
 
-    pub(crate) fn site_rules(self) -> crate::sites::Rules<'a> {
-        crate::sites::Rules {
+    pub(crate) fn site_rules(self) -> sites::Rules<'a> {
+        sites::Rules {
             base: self.base,
             sites: self.sites(),
         }
@@ -183,8 +183,8 @@ impl<'a> Rules<'a> {
         self.customers.networks()
     }
 
-    pub(crate) fn network_rules(self) -> crate::networks::Rules<'a> {
-        crate::networks::Rules {
+    pub(crate) fn network_rules(self) -> networks::Rules<'a> {
+        networks::Rules {
             base: self.base,
             networks: self.networks(),
         }

@@ -1,5 +1,5 @@
 //! Which servers are fenced by their gateway, and whether they answer their standby hosts.
-//! [`crate::plan::watch`] is the hosts' side. See docs/internals/fencing.md.
+//! [`super::plan::watch`] is the hosts' side. See docs/internals/fencing.md.
 
 use log_format::event::{
     Event, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence, NetworkFenceSet,

@@ -1,5 +1,5 @@
 //! What the log knows of leases: which servers need one, the lease policy of each host, and how
-//! long a takeover has to wait. [`crate::plan::leases`] is the host's side.
+//! long a takeover has to wait. [`super::plan::leases`] is the host's side.
 
 use std::time::Duration;
 

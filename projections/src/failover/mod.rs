@@ -36,17 +36,16 @@ use log_format::event::FenceStage;
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
-use crate::copies::Copies;
-use crate::customers::Customers;
-use crate::inventory::Inventory;
-use crate::networks::Networks;
-use crate::servers::Servers;
-use crate::sites::Sites;
+use crate::copies::{self, Copies};
+use crate::customers::{self, Customers};
+use crate::inventory::{self, Inventory};
+use crate::networks::{self, Networks};
+use crate::servers::{self, Servers};
+use crate::sites::{self, Sites};
 
 pub(crate) use alerts::hosts_away::with_outcomes;
 pub(crate) use alerts::outcomes::failover_outcome;
 pub use alerts::outcomes::{FailoverOutcome, is_former_host};
-pub(crate) use alerts::returns::find;
 pub use automatic::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
 pub use drain::DrainState;
 pub use fencing_text::MajorityReason;
@@ -76,13 +75,13 @@ pub struct Failover<'a> {
 /// Applies events to this subject's state, and to the subjects that it builds on.
 pub(crate) struct Fold<'a> {
     state: &'a mut State,
-    servers: crate::servers::Fold<'a>,
+    servers: servers::Fold<'a>,
 }
 
 /// Decides this subject's commands.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
-    pub(crate) base: &'a crate::inventory::Rules<'a>,
+    pub(crate) base: &'a inventory::Rules<'a>,
     pub(crate) failover: Failover<'a>,
 }
 
@@ -117,7 +116,7 @@ impl<'a> Failover<'a> {
 }
 
 impl<'a> Fold<'a> {
-    pub(crate) fn new(state: &'a mut State, servers: crate::servers::Fold<'a>) -> Self {
+    pub(crate) fn new(state: &'a mut State, servers: servers::Fold<'a>) -> Self {
         Self { state, servers }
     }
 
@@ -133,7 +132,7 @@ impl<'a> Fold<'a> {
         self.servers.inventory_mut()
     }
 
-    pub(crate) fn sites_mut(&mut self) -> &mut crate::sites::Fold<'a> {
+    pub(crate) fn sites_mut(&mut self) -> &mut sites::Fold<'a> {
         self.servers.sites_mut()
     }
 
@@ -141,7 +140,7 @@ impl<'a> Fold<'a> {
         self.servers.networks()
     }
 
-    pub(crate) fn networks_mut(&mut self) -> &mut crate::networks::Fold<'a> {
+    pub(crate) fn networks_mut(&mut self) -> &mut networks::Fold<'a> {
         self.servers.networks_mut()
     }
 
@@ -149,11 +148,11 @@ impl<'a> Fold<'a> {
         self.servers.copies()
     }
 
-    pub(crate) fn copies_mut(&mut self) -> &mut crate::copies::Fold<'a> {
+    pub(crate) fn copies_mut(&mut self) -> &mut copies::Fold<'a> {
         self.servers.copies_mut()
     }
 
-    pub(crate) fn customers_mut(&mut self) -> &mut crate::customers::Fold<'a> {
+    pub(crate) fn customers_mut(&mut self) -> &mut customers::Fold<'a> {
         self.servers.customers_mut()
     }
 
@@ -161,7 +160,7 @@ impl<'a> Fold<'a> {
         self.servers.servers()
     }
 
-    pub(crate) fn servers_mut(&mut self) -> &mut crate::servers::Fold<'a> {
+    pub(crate) fn servers_mut(&mut self) -> &mut servers::Fold<'a> {
         &mut self.servers
     }
 }
@@ -179,8 +178,8 @@ impl<'a> Rules<'a> {
         self.failover.sites()
     }
 
-    pub(crate) fn site_rules(self) -> crate::sites::Rules<'a> {
-        crate::sites::Rules {
+    pub(crate) fn site_rules(self) -> sites::Rules<'a> {
+        sites::Rules {
             base: self.base,
             sites: self.sites(),
         }
@@ -190,8 +189,8 @@ impl<'a> Rules<'a> {
         self.failover.networks()
     }
 
-    pub(crate) fn network_rules(self) -> crate::networks::Rules<'a> {
-        crate::networks::Rules {
+    pub(crate) fn network_rules(self) -> networks::Rules<'a> {
+        networks::Rules {
             base: self.base,
             networks: self.networks(),
         }
@@ -201,8 +200,8 @@ impl<'a> Rules<'a> {
         self.failover.copies()
     }
 
-    pub(crate) fn copy_rules(self) -> crate::copies::Rules<'a> {
-        crate::copies::Rules {
+    pub(crate) fn copy_rules(self) -> copies::Rules<'a> {
+        copies::Rules {
             base: self.base,
             copies: self.copies(),
         }
@@ -216,8 +215,8 @@ impl<'a> Rules<'a> {
         self.failover.servers()
     }
 
-    pub(crate) fn server_rules(self) -> crate::servers::Rules<'a> {
-        crate::servers::Rules {
+    pub(crate) fn server_rules(self) -> servers::Rules<'a> {
+        servers::Rules {
             base: self.base,
             servers: self.servers(),
         }

@@ -15,8 +15,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Inventory;
-use super::rules::Decided;
-use super::rules::Rules;
+use super::rules::{Decided, Rules};
 use super::values::check_range;
 use crate::common::{RefusalText, Refused};
 

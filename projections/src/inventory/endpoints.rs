@@ -13,7 +13,8 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::common::{
-    Listed, NetworkList, Rejection, canonical, canonical_network, shortest_prefix_if_too_wide,
+    Listed, NetworkList, Rejection, canonical, canonical_network, normalise_name,
+    shortest_prefix_if_too_wide,
 };
 
 /// The maximum number of named systems. They take a few megabytes on every host, and no cluster
@@ -109,7 +110,7 @@ impl Endpoints {
                     .0
                     .get(network, ANY_TIME)
                     .map_or(at, |existing| existing.since);
-                let customer = crate::common::normalise_name(&customer_label.visible());
+                let customer = normalise_name(&customer_label.visible());
                 let of_same_customer = self
                     .0
                     .get(network, ANY_TIME)

@@ -77,6 +77,18 @@ impl HostLeases {
 }
 
 impl Inventory {
+    /// Whether the log already records these capabilities and this lease time for the host.
+    pub fn has_capabilities(
+        &self,
+        host: HostId,
+        capabilities: Option<&HostCapabilities>,
+        lease_seconds: u32,
+    ) -> bool {
+        let known = self.host(host).filter(|known| known.is_answering);
+        known.map(|known| (&known.capabilities, known.lease_seconds))
+            == capabilities.map(|capabilities| (capabilities, lease_seconds))
+    }
+
     /// Until when a failover waits for a silent host, if all active hosts started after its last
     /// contact. After such a cold start, the host may only be slow to boot.
     pub fn cold_start_wait_until(&self, host: HostId) -> Option<Timestamp> {

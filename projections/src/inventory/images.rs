@@ -13,8 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Inventory;
 use super::leftovers::leftover_in;
-use super::rules::Decided;
-use super::rules::Rules;
+use super::rules::{Decided, Rules};
 use super::task::Task;
 use crate::access::SYSTEM;
 use crate::common::{RefusalText, Refused};

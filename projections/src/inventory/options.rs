@@ -123,9 +123,9 @@ pub(crate) fn is_looser(spec: &ServerSpec, option: &ServerOption) -> bool {
         | ServerOption::Trunks(_)
         | ServerOption::Ports(_)
         | ServerOption::Iso(_) => false,
-        // Settings grant no forwards and no names: see `reachability.rs`.
+        // Settings grant no forwards and no names: see `servers::reachability`.
         ServerOption::Reachability(_) => false,
-        // Who may loosen these depends on the mode of a rule: see `toll_fraud.rs`.
+        // Who may loosen these depends on the mode of a rule: see `servers::toll_fraud`.
         ServerOption::HomeOnly(_)
         | ServerOption::HomeCountry(_)
         | ServerOption::AlwaysCall(_)

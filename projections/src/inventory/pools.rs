@@ -7,8 +7,7 @@ use log_format::event::{
 use log_format::ids::HostId;
 
 use super::Inventory;
-use super::rules::Decided;
-use super::rules::Rules;
+use super::rules::{Decided, Rules};
 use super::task::Task;
 use super::values::{check_name, check_path};
 use crate::common::{RefusalText, Refused};

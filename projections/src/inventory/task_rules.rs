@@ -7,8 +7,7 @@ use log_format::event::{
 use log_format::ids::{HostId, ServerId, TaskId};
 
 use super::leftovers::last_snapshots_of;
-use super::rules::Decided;
-use super::rules::Rules;
+use super::rules::{Decided, Rules};
 use super::server::Server;
 use super::steps::task_planned_event;
 use super::task::Task;

@@ -3,6 +3,7 @@
 use engine_protocol::format_bytes;
 use log_format::event::{OwnRules, ReplicationInterval};
 
+use crate::cluster::unfit_mode_error;
 use crate::common::Refused;
 
 /// The default number of seconds that a server gets to shut down before it is killed.
@@ -115,7 +116,7 @@ pub(crate) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
         .iter()
         .find(|(rule, mode)| !mode.is_allowed_for(*rule))
     {
-        return Err(crate::cluster::unfit_mode_error(*mode));
+        return Err(unfit_mode_error(*mode));
     }
     let limit = rules.bad_registrations_per_minute;
     limit

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Feeds alone do not decide about an address: allowances and all rules of this cluster come first
-//! (`decide::precedence`).
+//! (`protection::precedence`).
 
 pub mod fuzzing;
 mod named;

@@ -4,18 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    Addressees, Alert, Event, MailTestRefused, MailTested, MessagesQueued, OutageCause,
+    Addressees, Alert, Event, MailChoice, MailTestRefused, MailTested, MessagesQueued, OutageCause,
     OutageEnded, Privilege, Severity, SubjectKind, Topic, WebhookTested,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::outbox::{Channel, MAX_WAITING};
+use super::rules::MAX_SUBSCRIBERS;
 use super::state::Mail;
 use super::{customers, rules};
-use log_format::event::MailChoice;
-
-use super::rules::MAX_SUBSCRIBERS;
 use crate::access::{ADMINISTRATOR, Accounts, User, rate_limited_customers};
 use crate::common::{AlertKind, normalise_email};
 

@@ -2,8 +2,7 @@
 
 use log_format::event::{Addressees, Alert, Attempt, MailEvent, MessagesQueued};
 
-use crate::common::quoted_text;
-use crate::common::{counted, quoted_name};
+use crate::common::{counted, quoted_name, quoted_text};
 
 /// Describes the event in one sentence. `host_name` returns the name of the host that made an
 /// attempt.

@@ -1,9 +1,11 @@
-//! Mail and webhook messages: their settings, the events that cause them, and the outbox in which
-//! they wait. See docs/internals/log.md.
+//! Mail and webhook messages: their settings, their recipients, the recorded alerts, and the outbox
+//! in which messages wait. See docs/internals/log.md.
 //!
 //! [`Mail`] is the state, folded from the log. A message is queued in the same entry as its cause,
 //! so a crash cannot keep one and lose the other. A host *claims* a message in the log before
 //! sending it, so that no other host sends it at the same time.
+//!
+//! `model::messages` chooses the events that cause a message, and `alerts::mail_text` words it.
 
 mod addressees;
 mod alerts;

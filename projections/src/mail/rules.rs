@@ -12,7 +12,7 @@ use super::alerts;
 use super::outbox::Channel;
 use super::settings::{checked_notifications, checked_server};
 use super::state::Mail;
-use crate::access::{Accounts, Caller, Rights, User, forbid_unless};
+use crate::access::{Accounts, Caller, Rights, User, forbid_unless, rate_limited_customers};
 use crate::cluster::{Hosts, Times};
 use crate::common::{Day, Refused, Rejection};
 
@@ -210,7 +210,7 @@ fn choose_alerts(
 /// limit.
 fn check_subscriber_limit(rules: &Rules<'_>, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
-    let customers = crate::access::rate_limited_customers(&user.profile.customers);
+    let customers = rate_limited_customers(&user.profile.customers);
     if let Some(full_customer) = customers.iter().find(|name| {
         rules
             .mail
@@ -229,8 +229,8 @@ fn check_subscriber_limit(rules: &Rules<'_>, user: &User) -> Result<(), Refused>
         .iter()
         .filter(|(id, choice)| **id != user.id && **choice != MailChoice::default());
     let others = chosen.filter_map(|(id, _)| rules.accounts.user(*id));
-    let of_provider = others
-        .filter(|other| crate::access::rate_limited_customers(&other.profile.customers).is_empty());
+    let of_provider =
+        others.filter(|other| rate_limited_customers(&other.profile.customers).is_empty());
     if customers.is_empty() && of_provider.count() >= MAX_SUBSCRIBERS {
         return Err(Refused::Full(
             "users who get notifications",

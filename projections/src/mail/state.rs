@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::alerts::Alerts;
 use super::outbox::{Channel, Outbox};
 use super::rate_limits::{CustomerMails, account_of};
-use crate::access::{Accounts, ApiToken, User};
-use crate::common::{Calendar, Day, normalise_email};
+use crate::access::{Accounts, ApiToken, SYSTEM, User};
+use crate::common::{Calendar, Day, Erasure, normalise_email};
 
 /// The rate limits for mails about attacks: a number of mails and its time window.
 const RATE_LIMITS: [(usize, Duration); 2] = [
@@ -212,7 +212,7 @@ impl Mail {
     }
 
     /// Forgets which addresses the mails about erased attacks were about.
-    pub(crate) fn forget_attackers(&mut self, erasure: crate::common::Erasure) {
+    pub(crate) fn forget_attackers(&mut self, erasure: Erasure) {
         let mailed = self
             .attacks
             .iter_mut()
@@ -255,7 +255,7 @@ impl Mail {
             let customer = Some(ended.outage.subject.customer.as_str());
             self.alerts.count_mail(
                 customer
-                    .filter(|customer| is_crash && *customer != crate::access::SYSTEM)
+                    .filter(|customer| is_crash && *customer != SYSTEM)
                     .into_iter(),
                 at,
             );

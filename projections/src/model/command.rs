@@ -19,16 +19,17 @@ use log_format::ids::{
 use log_format::time::Timestamp;
 
 use super::compute::command::ComputeCommand;
-use super::host_addresses as addresses;
+use super::host_addresses;
 use super::state::Model;
 use crate::access::{Caller, sessions};
 use crate::cluster::{Times, authorities, chapters, hosts, join_tokens, settings};
 use crate::common::{AlertKind, Refused, Rejection};
 use crate::inventory::endpoints;
-use crate::lists::subscriptions as feeds;
+use crate::lists::subscriptions;
 use crate::protection::{
     BlockItem, ListItem, block_id, denylist, known_sources, lists, release, sealed_urls,
 };
+use crate::tasks::customer_kept_event;
 
 /// A command with its identity and origin.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,20 +89,20 @@ pub enum CommandBody {
     },
     /// Block several addresses for a time: all of them, or none if one is refused.
     BlockAddresses {
-        /// 1 to [`MAX_BATCH`](super::MAX_BATCH) blocks, no address twice.
+        /// 1 to [`MAX_BATCH`](crate::protection::MAX_BATCH) blocks, no address twice.
         items: Vec<BlockItem>,
     },
     /// Add networks to a list: all of them, or none if one is refused. They replace existing
     /// entries of the same networks, even by a shorter time.
     ListNetworks {
         list: AddressList,
-        /// 1 to [`MAX_LISTED`](super::MAX_LISTED) entries, no network twice.
+        /// 1 to [`MAX_LISTED`](crate::protection::MAX_LISTED) entries, no network twice.
         items: Vec<ListItem>,
     },
     /// Remove networks from a list: all of them, or none if one is not on it.
     DelistNetworks {
         list: AddressList,
-        /// 1 to [`MAX_LISTED`](super::MAX_LISTED) networks, none twice.
+        /// 1 to [`MAX_LISTED`](crate::protection::MAX_LISTED) networks, none twice.
         networks: Vec<IpNet>,
     },
     /// End all blocks of an address, remove it from the denylist, and forget its failed
@@ -114,7 +115,8 @@ pub enum CommandBody {
     /// End all blocks of several addresses and networks, and their denials. Those that are not
     /// blocked any more are left out.
     UnblockAddresses {
-        /// 1 to [`MAX_UNBLOCKED`](super::MAX_UNBLOCKED); a single address is a full-length prefix.
+        /// 1 to [`MAX_UNBLOCKED`](crate::protection::MAX_UNBLOCKED); a single address is a
+        /// full-length prefix.
         networks: Vec<IpNet>,
     },
     /// Change settings, unless they were changed since `expected_version`.
@@ -633,7 +635,7 @@ impl Command {
                     .map(|()| vec![reported.into()])
             }
             CommandBody::ReportAddresses(reported) => {
-                addresses::decide_address_report(model, &self.origin, reported, at)
+                host_addresses::decide_address_report(model, &self.origin, reported, at)
             }
             CommandBody::DropSpool(dropped) => {
                 let acknowledged =
@@ -663,7 +665,9 @@ impl Command {
             CommandBody::CutRetention { chapter } => {
                 chapters::erase(&model.chapters, chapter, by, at)
             }
-            CommandBody::Feed(requested) => feeds::decide_feed_event(&model.feeds, requested),
+            CommandBody::Feed(requested) => {
+                subscriptions::decide_feed_event(&model.feeds, requested)
+            }
             CommandBody::License(requested) => model.license.decide(*requested, by, at),
             CommandBody::ExpireBlocks => Ok(denylist::expiry_events(protection, at)),
             CommandBody::RecordSignIn(began) => {
@@ -722,7 +726,7 @@ impl Command {
             }
             events.splice(
                 ..0,
-                crate::tasks::customer_kept_event(
+                customer_kept_event(
                     model.compute.customers(),
                     &model.accounts,
                     &customer,

@@ -1,26 +1,5 @@
 //! Decisions: commands become events or are refused. Only the leader decides; every host applies
 //! the events.
-//!
-//! The states of an address:
-//!
-//! ```text
-//!                 unproven attack                 proven attack
-//!        ┌──────┐ ──────────────> ┌────────────┐ ─────────────> ┌─────────┐
-//!   ┌──> │ free │                 │ soft-block │                │  block  │
-//!   │    └──────┘ ──────────────────────────────────────────────> └─────────┘
-//!   │      ^  │            proven attack, manual                  │   │ ^
-//!   │      │  │                                                   │   │ │ expired, then a proven attack:
-//!   │      └──┼───────── expired, manual release ─────────────────┘   │ │ the next, longer step
-//!   │         │                                                       v │
-//!   │         │ manual                        ┌────────┐ <─── threshold passed within 30 days
-//!   │         └─────────────────────────────> │ denied │
-//!   └────────── manual release ─────────── └────────┘
-//! ```
-//!
-//! Two rules come before all of these: an administrator's allowance, and addresses that are never
-//! blocked, such as those of the cluster's hosts. Attacks from such an address are only recorded.
-//! Rules do not end each other: a block stays behind a denial or an allowance, and applies again
-//! when that is removed or ends.
 
 #[cfg(test)]
 mod tests;
@@ -31,10 +10,10 @@ use log_format::time::Timestamp;
 
 use super::command::{Command, CommandBody};
 use super::state::Model;
-use crate::protection::Expiry;
 use crate::cluster::Times;
 use crate::common::Rejection;
-use crate::protection::denylist;
+use crate::mail::rate_limit_account_mail;
+use crate::protection::{Expiry, denylist, end_with_blocks};
 
 /// The result of a command that was not refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +58,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     if !matches!(command.body, CommandBody::Together(_)) {
         add_consequences(model, &command.body, &mut events, now);
     }
-    crate::mail::rate_limit_account_mail(
+    rate_limit_account_mail(
         &model.mail,
         &model.accounts,
         rights.as_ref(),
@@ -99,7 +78,7 @@ pub(super) fn add_consequences(
     events: &mut Vec<Event>,
     now: Times,
 ) {
-    crate::protection::end_with_blocks(&model.protection(), events);
+    end_with_blocks(&model.protection(), events);
     let is_absolute_date = |end| {
         matches!(body, CommandBody::ListNetworks { items, .. }
             if items.iter().any(|item| item.expiry == Expiry::At(end)))

@@ -15,7 +15,7 @@ use super::state::Model;
 use crate::cluster::{
     Host, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member, Times,
 };
-use crate::common::{RefusalText, Rejection, canonical, special_meaning};
+use crate::common::{RefusalText, Refused, Rejection, canonical, special_meaning};
 
 /// Decides on the enrolment of a configured host, or on a correction of its data.
 pub(crate) fn enrol(
@@ -61,7 +61,7 @@ pub(crate) struct JoinRequest {
     pub(crate) name: Text,
     pub(crate) addresses: Vec<IpAddr>,
     pub(crate) peer: SocketAddr,
-    pub(crate) is_witness: bool,
+    pub(super) is_witness: bool,
 }
 
 /// Decides on a host that joins with a token. The caller has verified that the host knows the
@@ -184,7 +184,7 @@ fn replace_former_identity(
     });
     if let Some(why) = obstacle.or_else(|| model.compute.failover().why_cannot_replace(former)) {
         let detail = format!("this machine cannot take the place of host {former}, since {why}");
-        return Err(crate::common::Refused::conflict("still_in_use", detail).into());
+        return Err(Refused::conflict("still_in_use", detail).into());
     }
     Ok(vec![
         HostReplaced { former, host }.into(),
@@ -204,8 +204,7 @@ fn role_of_joiner(
     is_witness: bool,
     former: Option<HostId>,
 ) -> Result<HostRole, Rejection> {
-    let refuse =
-        |detail: RefusalText| Err(crate::common::Refused::conflict("not_a_voter", detail).into());
+    let refuse = |detail: RefusalText| Err(Refused::conflict("not_a_voter", detail).into());
     let existing_witness = model
         .hosts
         .members()
@@ -319,7 +318,7 @@ pub(crate) fn remove(model: &Model, removed: HostRemoved) -> Result<Vec<Event>, 
             ),
             None => format!("{fault}; move it, take it over or delete it first").into(),
         };
-        return Err(crate::common::Refused::conflict("still_in_use", detail).into());
+        return Err(Refused::conflict("still_in_use", detail).into());
     }
     let has_other_host_with_role = |role| {
         model
@@ -333,7 +332,7 @@ pub(crate) fn remove(model: &Model, removed: HostRemoved) -> Result<Vec<Event>, 
     {
         let detail =
             "a witness cannot lead a cluster alone; let another host join first".to_owned();
-        return Err(crate::common::Refused::conflict("last_host", detail).into());
+        return Err(Refused::conflict("last_host", detail).into());
     }
     match model.hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),

@@ -1,5 +1,6 @@
-//! Decides which events cause a mail or a webhook message. A message is queued in the same log
-//! entry as its cause, so a crash cannot keep one and lose the other.
+//! The mails and webhook messages that a decision causes. Causes come from all subjects, so they
+//! are chosen here, and [`crate::mail`] holds the outbox. A message is queued in the same log entry
+//! as its cause, so a crash cannot keep one and lose the other.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,17 @@
-//! TODO
+//! All subjects together: the commands, the decision on them, and the fold of the log.
+//!
+//! ```text
+//! Command ──decide──> events ──> the log ──fold──┬─> Model       for the next decision
+//!                                                └─> ReadModels  for queries
+//! ```
+//!
+//! [`Model`] and [`ReadModels`] each hold a [`Compute`], the state of the subjects from `inventory`
+//! to `tasks`. Rules that span subjects are here too: a host's membership, the leader's check of
+//! rights, and the messages that a decision causes.
+//!
+//! [`saved`] states and [`projection::Checkpoint`]s let a start fold only the latest entries.
+//! [`backup`] selects the events from which a lost cluster is recovered, and [`backtest`] shows the
+//! effect of other settings.
 
 pub mod backtest;
 pub mod backup;

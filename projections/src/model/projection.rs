@@ -2,7 +2,7 @@
 //! restored.
 //!
 //! A checkpoint only makes a start faster. It is verified as a whole, and a state that is missing,
-//! damaged or of another version is rebuilt from a [saved state](crate::saved) and the log.
+//! damaged or of another version is rebuilt from a [saved state](super::saved) and the log.
 
 use std::fmt;
 

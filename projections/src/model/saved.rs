@@ -14,7 +14,7 @@ use log_format::state::HASHED_FRAMES;
 use super::compute::state::Compute;
 use super::views::ReadModels;
 use crate::common::{Canonical, CanonicalHasher, Erasure};
-use crate::protection::Part;
+use crate::protection::{AttackLog, Part};
 
 pub use crate::common::Forgotten;
 
@@ -90,7 +90,7 @@ impl ReadModels {
         known_parts: &[Part],
         next_frame: impl FnMut() -> Result<Vec<u8>, E>,
     ) -> Result<(), E> {
-        self.attacks = crate::protection::AttackLog::from_frames(known_parts, next_frame)?;
+        self.attacks = AttackLog::from_frames(known_parts, next_frame)?;
         let detail = "its attack log has another hash".to_owned();
         if self.attacks_hash() == hash {
             Ok(())

@@ -1,4 +1,4 @@
-//! The decision model: the state that [`super::decide`] uses, folded from the log.
+//! The decision model: the state that [`super::decide()`] uses, folded from the log.
 
 use std::net::IpAddr;
 
@@ -28,7 +28,7 @@ use crate::inventory::Endpoints;
 use crate::lists::Feeds;
 use crate::mail::{Mail, Recipients};
 use crate::protection::precedence::{AddressRules, Verdict};
-use crate::protection::{Addresses, AuthFailures, KnownSources, Protection, denylist};
+use crate::protection::{Addresses, AuthFailures, KnownSources, Owners, Protection, denylist};
 
 /// The state against which commands are decided. Every host keeps one of the committed log, which
 /// its readers share. The leader keeps a private one that includes its proposals.
@@ -43,8 +43,8 @@ pub struct Model {
     pub join_tokens: JoinTokens,
     pub(crate) authorities: Authorities,
     pub(crate) chapters: Chapters,
-    pub(crate) dedupe: Dedupe,
-    pub(crate) edits: Edits,
+    pub(super) dedupe: Dedupe,
+    pub(super) edits: Edits,
     /// The blocklist feeds to which the cluster subscribes.
     pub feeds: Feeds,
     pub license: Licensing,
@@ -62,7 +62,7 @@ pub struct Model {
     /// Earlier saved states have this under `compute`, in one map: see `Compute::from_flat_form`.
     #[serde(default, rename = "subjects")]
     pub compute: Compute,
-    pub(crate) log_time: LogTime,
+    pub(super) log_time: LogTime,
     level: Level,
     applied: LogIndex,
     last_accepted_at: Timestamp,
@@ -346,7 +346,7 @@ impl Model {
     }
 
     /// The customer that owns each telephone system.
-    pub fn owners(&self) -> crate::protection::Owners<'_> {
+    pub fn owners(&self) -> Owners<'_> {
         self.protection().owners()
     }
 

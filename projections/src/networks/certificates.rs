@@ -69,7 +69,7 @@ pub struct CertificateRecord {
     /// The number of failed orders since the last request by a user.
     pub(crate) failures: u32,
     wants_renewal: bool,
-    pub(crate) installed: Option<CertificateInstalled>,
+    pub(super) installed: Option<CertificateInstalled>,
     /// The serial number of the last certificate whose public part is recorded in the log.
     #[serde(default)]
     pub(crate) noted: Option<String>,

@@ -48,8 +48,8 @@ use serde::{Deserialize, Serialize};
 use self::certificates::Certificates;
 use self::fencing::Fencing;
 use self::state::{Bridges, Routes};
-use crate::inventory::Inventory;
-use crate::sites::Sites;
+use crate::inventory::{self, Inventory};
+use crate::sites::{self, Sites};
 
 pub(crate) use addresses::name_all_endpoints;
 pub use alerts::routes::unreachable_text;
@@ -117,13 +117,13 @@ pub struct Networks<'a> {
 /// Applies events to this subject's state, and to the subjects that it builds on.
 pub(crate) struct Fold<'a> {
     state: &'a mut State,
-    sites: crate::sites::Fold<'a>,
+    sites: sites::Fold<'a>,
 }
 
 /// Decides this subject's commands.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
-    pub(crate) base: &'a crate::inventory::Rules<'a>,
+    pub(crate) base: &'a inventory::Rules<'a>,
     pub(crate) networks: Networks<'a>,
 }
 
@@ -142,7 +142,7 @@ impl<'a> Networks<'a> {
 }
 
 impl<'a> Fold<'a> {
-    pub(crate) fn new(state: &'a mut State, sites: crate::sites::Fold<'a>) -> Self {
+    pub(crate) fn new(state: &'a mut State, sites: sites::Fold<'a>) -> Self {
         Self { state, sites }
     }
 
@@ -162,7 +162,7 @@ impl<'a> Fold<'a> {
         self.sites.sites()
     }
 
-    pub(crate) fn sites_mut(&mut self) -> &mut crate::sites::Fold<'a> {
+    pub(crate) fn sites_mut(&mut self) -> &mut sites::Fold<'a> {
         &mut self.sites
     }
 }
@@ -180,8 +180,8 @@ impl<'a> Rules<'a> {
         self.networks.sites()
     }
 
-    pub(crate) fn site_rules(self) -> crate::sites::Rules<'a> {
-        crate::sites::Rules {
+    pub(crate) fn site_rules(self) -> sites::Rules<'a> {
+        sites::Rules {
             base: self.base,
             sites: self.sites(),
         }

@@ -64,7 +64,7 @@ pub(crate) struct BlockDetail {
     #[serde(rename = "strikes")]
     pub(crate) block_count: u32,
     /// Whether an attack caused the block, rather than an administrator.
-    pub(crate) is_dynamic: bool,
+    pub(super) is_dynamic: bool,
 }
 
 /// An address's history of dynamic blocks.
@@ -173,7 +173,7 @@ pub(crate) struct Addresses {
     /// Derived from `denied`: the automatic denials, the oldest first.
     automatic: BTreeSet<(Timestamp, IpNet)>,
     pub(crate) allowed: NetworkList<Allowance>,
-    pub(crate) pairs: AttackedPairs,
+    pub(super) pairs: AttackedPairs,
     histories: Histories,
     /// When an administrator released an address.
     released: ExpiringMap<IpAddr, ()>,

@@ -21,11 +21,10 @@ use super::addresses::{Addresses, MAX_DENIED, victim_of};
 use super::auth_failures::{AUTH_FAILURE_WINDOW, Tally};
 use super::block_table::blockable_network;
 use super::command::{BlockItem, MAX_BATCH, block_id};
-use super::escalation;
-use super::lists;
 use super::precedence::Verdict;
 use super::seen::Seen;
 use super::state::Protection;
+use super::{escalation, lists};
 use crate::cluster::{MAX_BLOCK_SECONDS, Preset, check_range};
 use crate::common::{Rejection, canonical};
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// How long and how many entries are kept.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Bound {
-    pub(crate) kept_for: Duration,
+    pub(super) kept_for: Duration,
     pub(crate) most: usize,
 }
 

@@ -4,7 +4,7 @@
 //! blocks that are live at a given time. The kernel ends blocks by itself, so a slightly old plan
 //! blocks no address for too long.
 //!
-//! The actuator decides in the order of [`crate::decide::Verdict`]: never-block first; of allowed
+//! The actuator decides in the order of [`super::precedence`]: never-block first; of allowed
 //! and denied networks the longest prefix, of equals the allowed one; then blocks, then soft
 //! blocks. Denials by the threshold and temporary blocks of networks yield to every allowance, so
 //! the plan leaves them out where one applies. Denied networks spare the known sources in them.
@@ -27,7 +27,7 @@ use log_format::time::Timestamp;
 
 use super::addresses::DeniedBy;
 use super::block_table::networks_from;
-use super::customers::plan as customers;
+use super::customers;
 use super::customers::plan::{CustomerRules, CustomersChange};
 use super::pairs::Pair;
 use super::precedence::{Verdict, names_one_address};
@@ -310,7 +310,7 @@ pub fn desired_plan(protection: &Protection<'_>, host: HostId, now: Timestamp) -
             .map(|(network, _)| network)
             .collect(),
         never_block: never_block(protection),
-        customers: customers::rules(protection.owners(), protection.known_sources, now),
+        customers: customers::plan::rules(protection.owners(), protection.known_sources, now),
         settings: KernelSettings::of(protection, host),
     };
     for address in protection.addresses.blocks.addresses() {

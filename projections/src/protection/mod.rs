@@ -1,17 +1,39 @@
-//! Rules and state of the protection: blocks, lists, feeds, and the settings that control them.
+//! The protection of telephone systems: attacks, blocks, the denylist and the allowlist.
 //!
-//! `precedence` decides which of several rules about an address applies. Unproven evidence never
-//! leads to a permanent block.
+//! [`Protection`] is what the rules read, and [`precedence`] decides which of several rules about
+//! an address applies. [`firewall`] and [`inbound`] are the wanted state of the kernel. `attacks`
+//! and `views` answer queries. Unproven evidence never leads to a permanent block.
 //!
 //! A *dynamic* block follows from an attack, and a *firm* block is any that is not soft. A *denial*
 //! and an *allowance* are entries of the denylist and the allowlist. A *spared* phone is one that a
 //! block of its address lets through. An *endpoint* is a telephone system with a name.
+//!
+//! The states of an address:
+//!
+//! ```text
+//!                 unproven attack                 proven attack
+//!        ┌──────┐ ──────────────> ┌────────────┐ ─────────────> ┌─────────┐
+//!   ┌──> │ free │                 │ soft-block │                │  block  │
+//!   │    └──────┘ ──────────────────────────────────────────────> └─────────┘
+//!   │      ^  │            proven attack, manual                  │   │ ^
+//!   │      │  │                                                   │   │ │ expired, then a proven attack:
+//!   │      └──┼───────── expired, manual release ─────────────────┘   │ │ the next, longer step
+//!   │         │                                                       v │
+//!   │         │ manual                        ┌────────┐ <─── threshold passed within 30 days
+//!   │         └─────────────────────────────> │ denied │
+//!   └────────── manual release ─────────── └────────┘
+//! ```
+//!
+//! Two rules come before all of these: an administrator's allowance, and addresses that are never
+//! blocked, such as those of the cluster's hosts. Attacks from such an address are only recorded.
+//! Rules do not end each other: a block stays behind a denial or an allowance, and applies again
+//! when that is removed or ends.
 
-mod addresses;
+pub(crate) mod addresses;
 pub(crate) mod alerts;
 pub(crate) mod attacks;
 mod auth_failures;
-mod block_table;
+pub(crate) mod block_table;
 mod command;
 pub mod customers;
 pub(crate) mod denylist;
@@ -81,5 +103,3 @@ pub use views::stale_devices::StaleDevice;
 pub use views::state::ProtectionViews;
 pub use views::summary::{KindCount, MAX_LATEST_BLOCKS, RECENT_MINUTES, Summary, SummaryView};
 pub use views::user_agent::attacker_user_agent;
-
-// `decide` re-exports these for the rest of the crate and for other crates.

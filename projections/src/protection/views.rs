@@ -1,8 +1,7 @@
-//! Read models of the protection: attacks, blocks, lists, settings, and why an address is blocked.
+//! Read models of the protection: blocks, lists, settings, and why an address is blocked.
 //!
-//! `AttackLog` stores the attacks column by column. `DenylistView` has the same blocks and list
-//! entries as the decision model, plus the details that users ask for. A *note* is a sensor's
-//! observation that causes no block.
+//! `DenylistView` has the same blocks and list entries as the decision model, plus the details that
+//! users ask for. A *note* is a sensor's observation that causes no block.
 
 pub(super) mod attack_context;
 pub(crate) mod denylist;

@@ -39,16 +39,15 @@ mod upgrades;
 
 use serde::{Deserialize, Serialize};
 
-use crate::copies::Copies;
-use crate::customers::Customers;
-use crate::inventory::Inventory;
-use crate::networks::Networks;
-use crate::sites::Sites;
+use crate::copies::{self, Copies};
+use crate::customers::{self, Customers};
+use crate::inventory::{self, Inventory};
+use crate::networks::{self, Networks};
+use crate::sites::{self, Sites};
 
 pub(crate) use alerts::phones::System;
 pub use alerts::phones::{FaultySide, PhoneFacts};
 pub use alerts::reachability::{forwards_lost_text, names_lost_text};
-pub(crate) use alerts::test_calls::find;
 pub use command::{
     FoundRecoveryPoint, IncomingServer, NewClone, NewImage, NewImport, NewRestore, NewServer,
     SealedSetup, ServerChange, TestCallCommand,
@@ -81,13 +80,13 @@ pub struct Servers<'a> {
 /// Applies events to this subject's state, and to the subjects that it builds on.
 pub(crate) struct Fold<'a> {
     state: &'a mut State,
-    customers: crate::customers::Fold<'a>,
+    customers: customers::Fold<'a>,
 }
 
 /// Decides this subject's commands.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
-    pub(crate) base: &'a crate::inventory::Rules<'a>,
+    pub(crate) base: &'a inventory::Rules<'a>,
     pub(crate) servers: Servers<'a>,
 }
 
@@ -118,7 +117,7 @@ impl<'a> Servers<'a> {
 }
 
 impl<'a> Fold<'a> {
-    pub(crate) fn new(state: &'a mut State, customers: crate::customers::Fold<'a>) -> Self {
+    pub(crate) fn new(state: &'a mut State, customers: customers::Fold<'a>) -> Self {
         Self { state, customers }
     }
 
@@ -138,7 +137,7 @@ impl<'a> Fold<'a> {
         self.customers.sites()
     }
 
-    pub(crate) fn sites_mut(&mut self) -> &mut crate::sites::Fold<'a> {
+    pub(crate) fn sites_mut(&mut self) -> &mut sites::Fold<'a> {
         self.customers.sites_mut()
     }
 
@@ -146,7 +145,7 @@ impl<'a> Fold<'a> {
         self.customers.networks()
     }
 
-    pub(crate) fn networks_mut(&mut self) -> &mut crate::networks::Fold<'a> {
+    pub(crate) fn networks_mut(&mut self) -> &mut networks::Fold<'a> {
         self.customers.networks_mut()
     }
 
@@ -154,7 +153,7 @@ impl<'a> Fold<'a> {
         self.customers.copies()
     }
 
-    pub(crate) fn copies_mut(&mut self) -> &mut crate::copies::Fold<'a> {
+    pub(crate) fn copies_mut(&mut self) -> &mut copies::Fold<'a> {
         self.customers.copies_mut()
     }
 
@@ -162,7 +161,7 @@ impl<'a> Fold<'a> {
         self.customers.customers()
     }
 
-    pub(crate) fn customers_mut(&mut self) -> &mut crate::customers::Fold<'a> {
+    pub(crate) fn customers_mut(&mut self) -> &mut customers::Fold<'a> {
         &mut self.customers
     }
 }
@@ -180,8 +179,8 @@ impl<'a> Rules<'a> {
         self.servers.sites()
     }
 
-    pub(crate) fn site_rules(self) -> crate::sites::Rules<'a> {
-        crate::sites::Rules {
+    pub(crate) fn site_rules(self) -> sites::Rules<'a> {
+        sites::Rules {
             base: self.base,
             sites: self.sites(),
         }
@@ -191,8 +190,8 @@ impl<'a> Rules<'a> {
         self.servers.networks()
     }
 
-    pub(crate) fn network_rules(self) -> crate::networks::Rules<'a> {
-        crate::networks::Rules {
+    pub(crate) fn network_rules(self) -> networks::Rules<'a> {
+        networks::Rules {
             base: self.base,
             networks: self.networks(),
         }
@@ -202,8 +201,8 @@ impl<'a> Rules<'a> {
         self.servers.copies()
     }
 
-    pub(crate) fn copy_rules(self) -> crate::copies::Rules<'a> {
-        crate::copies::Rules {
+    pub(crate) fn copy_rules(self) -> copies::Rules<'a> {
+        copies::Rules {
             base: self.base,
             copies: self.copies(),
         }
@@ -213,8 +212,8 @@ impl<'a> Rules<'a> {
         self.servers.customers()
     }
 
-    pub(crate) fn customer_rules(self) -> crate::customers::Rules<'a> {
-        crate::customers::Rules {
+    pub(crate) fn customer_rules(self) -> customers::Rules<'a> {
+        customers::Rules {
             base: self.base,
             customers: self.customers(),
         }

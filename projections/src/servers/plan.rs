@@ -1,4 +1,5 @@
-//! TODO
+//! What a host needs to run a server: actions, configuration, checks, isolation and manifests.
+//! [`crate::tasks::plan`] chooses the actions that are due.
 
 pub mod actions;
 pub mod checks;

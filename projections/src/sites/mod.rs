@@ -18,7 +18,7 @@ mod states;
 use serde::{Deserialize, Serialize};
 
 use self::state::Pairings;
-use crate::inventory::Inventory;
+use crate::inventory::{self, Inventory};
 
 pub use command::{NewInvitation, Pairing, ReportedServer, SourceChange};
 pub(crate) use feed::feed_url;
@@ -49,7 +49,7 @@ pub(crate) struct Fold<'a> {
 /// Decides this subject's commands.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
-    pub(crate) base: &'a crate::inventory::Rules<'a>,
+    pub(crate) base: &'a inventory::Rules<'a>,
     pub(crate) sites: Sites<'a>,
 }
 

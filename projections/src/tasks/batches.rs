@@ -15,7 +15,7 @@ use crate::access::{Caller, Rights};
 use crate::common::{RefusalText, Refused};
 use crate::copies::ScheduleState;
 use crate::inventory::{
-    Batch, Decided, MAX_DEADLINE_SECONDS, MAX_ITEMS, ServerPhase, Task, check_range,
+    self, Batch, Decided, MAX_DEADLINE_SECONDS, MAX_ITEMS, ServerPhase, Task, check_range,
 };
 
 /// The most servers of a batch. Their ids fit into one event.
@@ -283,7 +283,7 @@ impl Rules<'_> {
             actor: batch.order.by.clone(),
             ..Caller::SYSTEM
         };
-        let base = crate::inventory::Rules {
+        let base = inventory::Rules {
             rights,
             caller: &by,
             ..*self.base

@@ -8,7 +8,7 @@
 //! removal of a customer, and batches. A *batch* does the same work for many servers, with one
 //! *item* for each. This subject has no state of its own: the inventory lists tasks and batches.
 
-mod alerts;
+pub(crate) mod alerts;
 mod batches;
 mod causes;
 mod command;
@@ -24,15 +24,14 @@ mod reports;
 mod steps;
 mod updates;
 
-use crate::copies::Copies;
-use crate::customers::Customers;
-use crate::failover::Failover;
-use crate::inventory::Inventory;
-use crate::networks::Networks;
-use crate::servers::Servers;
-use crate::sites::Sites;
+use crate::copies::{self, Copies};
+use crate::customers::{self, Customers};
+use crate::failover::{self, Failover};
+use crate::inventory::{self, Inventory};
+use crate::networks::{self, Networks};
+use crate::servers::{self, Servers};
+use crate::sites::{self, Sites};
 
-pub(crate) use alerts::find;
 pub use batches::MAX_BATCH_SERVERS;
 pub use causes::Causes;
 pub use command::{BatchCommand, IdleWork};
@@ -49,13 +48,13 @@ pub struct Tasks<'a> {
 
 /// Applies events to this subject's state, and to the subjects that it builds on.
 pub(crate) struct Fold<'a> {
-    failover: crate::failover::Fold<'a>,
+    failover: failover::Fold<'a>,
 }
 
 /// Decides this subject's commands.
 #[derive(Clone, Copy)]
 pub(crate) struct Rules<'a> {
-    pub(crate) base: &'a crate::inventory::Rules<'a>,
+    pub(crate) base: &'a inventory::Rules<'a>,
     pub(crate) tasks: Tasks<'a>,
 }
 
@@ -94,7 +93,7 @@ impl<'a> Tasks<'a> {
 }
 
 impl<'a> Fold<'a> {
-    pub(crate) fn new(failover: crate::failover::Fold<'a>) -> Self {
+    pub(crate) fn new(failover: failover::Fold<'a>) -> Self {
         Self { failover }
     }
 
@@ -106,7 +105,7 @@ impl<'a> Fold<'a> {
         self.failover.inventory_mut()
     }
 
-    pub(crate) fn sites_mut(&mut self) -> &mut crate::sites::Fold<'a> {
+    pub(crate) fn sites_mut(&mut self) -> &mut sites::Fold<'a> {
         self.failover.sites_mut()
     }
 
@@ -114,11 +113,11 @@ impl<'a> Fold<'a> {
         self.failover.copies()
     }
 
-    pub(crate) fn copies_mut(&mut self) -> &mut crate::copies::Fold<'a> {
+    pub(crate) fn copies_mut(&mut self) -> &mut copies::Fold<'a> {
         self.failover.copies_mut()
     }
 
-    pub(crate) fn servers_mut(&mut self) -> &mut crate::servers::Fold<'a> {
+    pub(crate) fn servers_mut(&mut self) -> &mut servers::Fold<'a> {
         self.failover.servers_mut()
     }
 
@@ -126,7 +125,7 @@ impl<'a> Fold<'a> {
         self.failover.failover()
     }
 
-    pub(crate) fn failover_mut(&mut self) -> &mut crate::failover::Fold<'a> {
+    pub(crate) fn failover_mut(&mut self) -> &mut failover::Fold<'a> {
         &mut self.failover
     }
 }
@@ -144,8 +143,8 @@ impl<'a> Rules<'a> {
         self.tasks.sites()
     }
 
-    pub(crate) fn site_rules(self) -> crate::sites::Rules<'a> {
-        crate::sites::Rules {
+    pub(crate) fn site_rules(self) -> sites::Rules<'a> {
+        sites::Rules {
             base: self.base,
             sites: self.sites(),
         }
@@ -155,8 +154,8 @@ impl<'a> Rules<'a> {
         self.tasks.networks()
     }
 
-    pub(crate) fn network_rules(self) -> crate::networks::Rules<'a> {
-        crate::networks::Rules {
+    pub(crate) fn network_rules(self) -> networks::Rules<'a> {
+        networks::Rules {
             base: self.base,
             networks: self.networks(),
         }
@@ -166,8 +165,8 @@ impl<'a> Rules<'a> {
         self.tasks.copies()
     }
 
-    pub(crate) fn copy_rules(self) -> crate::copies::Rules<'a> {
-        crate::copies::Rules {
+    pub(crate) fn copy_rules(self) -> copies::Rules<'a> {
+        copies::Rules {
             base: self.base,
             copies: self.copies(),
         }
@@ -177,8 +176,8 @@ impl<'a> Rules<'a> {
         self.tasks.customers()
     }
 
-    pub(crate) fn customer_rules(self) -> crate::customers::Rules<'a> {
-        crate::customers::Rules {
+    pub(crate) fn customer_rules(self) -> customers::Rules<'a> {
+        customers::Rules {
             base: self.base,
             customers: self.customers(),
         }
@@ -188,8 +187,8 @@ impl<'a> Rules<'a> {
         self.tasks.servers()
     }
 
-    pub(crate) fn server_rules(self) -> crate::servers::Rules<'a> {
-        crate::servers::Rules {
+    pub(crate) fn server_rules(self) -> servers::Rules<'a> {
+        servers::Rules {
             base: self.base,
             servers: self.servers(),
         }
@@ -199,8 +198,8 @@ impl<'a> Rules<'a> {
         self.tasks.failover()
     }
 
-    pub(crate) fn failover_rules(self) -> crate::failover::Rules<'a> {
-        crate::failover::Rules {
+    pub(crate) fn failover_rules(self) -> failover::Rules<'a> {
+        failover::Rules {
             base: self.base,
             failover: self.failover(),
         }

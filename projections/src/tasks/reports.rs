@@ -5,9 +5,9 @@ use log_format::event::{
     Condition, Event, HostCapabilities, HostCapabilitiesReported, Leftover, LeftoverKind,
     LeftoverRemoved, ServerObserved,
 };
-use log_format::ids::{HostId, ServerId};
+use log_format::ids::ServerId;
 
-use super::{Rules, Tasks};
+use super::Rules;
 use crate::inventory::Report;
 
 impl Rules<'_> {
@@ -130,7 +130,7 @@ impl Rules<'_> {
         // Without reported capabilities a host gets no pool, and so no server.
         let is_new = !self.base.hosts.is_witness(host)
             && !self
-                .tasks()
+                .inventory()
                 .has_capabilities(host, capabilities.as_ref(), lease_seconds);
         is_new.then(|| {
             vec![
@@ -210,22 +210,5 @@ impl Rules<'_> {
             );
         }
         Some(events)
-    }
-}
-
-impl Tasks<'_> {
-    /// Whether the log already records these capabilities and this lease time for the host.
-    pub fn has_capabilities(
-        self,
-        host: HostId,
-        capabilities: Option<&HostCapabilities>,
-        lease_seconds: u32,
-    ) -> bool {
-        let known = self
-            .inventory()
-            .host(host)
-            .filter(|known| known.is_answering);
-        known.map(|known| (&known.capabilities, known.lease_seconds))
-            == capabilities.map(|capabilities| (capabilities, lease_seconds))
     }
 }

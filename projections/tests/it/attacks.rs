@@ -16,7 +16,10 @@ use log_format::time::Timestamp;
 use projections::common::Page;
 use projections::model::ReadModels;
 use projections::model::projection::{Checkpoint, Projection};
-use projections::protection::{ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, GroupValue, KnownNames, SourceRow};
+use projections::protection::{
+    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, GroupValue, KnownNames,
+    SourceRow,
+};
 use proptest::prelude::*;
 
 const AGENTS: [&str; 6] = [

@@ -3,67 +3,55 @@
 //! Each test drives a `Cluster` of three hosts without engines: it submits commands with `grant` or
 //! `refuse`, and reports the results of a task's steps as the hosts would.
 
-mod additions;
-mod addresses;
 mod alerts;
-mod attackers;
-mod blips;
-mod bridges;
-mod capacity;
-mod ceph_files;
-mod certificates;
 mod commands;
 mod copies;
-mod defaults;
-mod drain;
-mod encryption;
-mod exposed_keys;
+mod customers;
 mod failover;
-mod faults;
-mod following;
-mod idle;
-mod images;
-mod incoming;
-mod lapses;
-mod live;
-mod moves;
-mod neighbours;
-mod newer;
-mod outages;
-mod phones_back;
-mod points;
-mod ports;
-mod probes;
-mod quotas;
-mod reachability;
-mod readiness;
-mod reconciler;
-mod recovery;
-mod repositories;
-mod returns;
-mod routing;
-mod second_steps;
+mod networks;
 mod servers;
-mod shared;
 mod sites;
-mod snapshots;
 mod tasks;
-mod tenants;
-mod test_calls;
-mod toll_fraud;
-mod trunks;
-mod undo;
-mod updates;
-mod upgrades;
-mod usage;
 
 use copies::expect_mails;
 use engine_protocol::Running;
 use log_format::event::*;
 use log_format::ids::*;
 use log_format::time::Timestamp;
+use projections::access::{Caller, HOUSEKEEPING, SYSTEM};
+use projections::cluster::HostState;
+use projections::common::{Calendar, Day, Refusal, Rejection, Unprobed};
+use projections::copies::{
+    DEFAULT_BACKUPS, DEFAULT_COPIES, DefaultsChange, ProtectionGap, Run, RunState,
+    ScheduleDefinition, check_repository_location,
+};
+use projections::customers::{
+    CustomerCommand, DescriptionChange, Month, NetworkOffer, RecordedSystem, RetentionChange,
+    UsageBook, default_quota,
+};
+use projections::failover::{DrainState, FailoverHold, MAX_FAILOVERS_AN_HOUR, Survival};
+use projections::inventory::{
+    Batch, COLD_START_WAIT, Choice, FencingReport, MAX_DEADLINE_SECONDS, Report, RoutineResult,
+    Server, ServerPhase, ServiceReport, Task, UsageReport,
+};
+use projections::mail::{ALERT_MAILS_PER_CUSTOMER, Channel};
+use projections::model::{
+    AddressClaim, Command, CommandBody, Compute, ComputeCommand, Probed, RemoteCommand,
+    RemoteReport, Trusted,
+};
+use projections::networks::{
+    AddressFailover, Certificate, CertificateCommand, Dependence, MoveWarning, NetworkChange,
+    NewRouting, NicRequest, PolicyChange, PortsChange, RoutingCommand, TunnelState, Unreachable,
+};
+use projections::protection::Pair;
 use projections::servers::plan::actions::{Action, PlannedAction};
+use projections::servers::{
+    FoundRecoveryPoint, IncomingServer, NewClone, NewImage, NewImport, NewRestore, NewServer,
+    SealedSetup, ServerChange, dropped_settings,
+};
+use projections::sites::{INVITATION_LASTS, NewInvitation, Pairing, ReportedServer, SourceChange};
 use projections::tasks::plan::servers::planned_actions;
+use projections::tasks::{BatchCommand, IdleWork};
 
 use crate::world::World;
 
@@ -130,7 +118,7 @@ impl Cluster {
     }
 
     fn server(&self, name: &str) -> &Server {
-        self.state().server_named(name).unwrap()
+        self.state().inventory().server_named(name).unwrap()
     }
 
     fn nic(&self, name: &str) -> Nic {
@@ -139,7 +127,7 @@ impl Cluster {
 
     /// The newest task.
     fn task(&self) -> Task {
-        self.state().tasks().next().unwrap().clone()
+        self.state().inventory().tasks().next().unwrap().clone()
     }
 
     fn order(&mut self, body: CommandBody) {
@@ -217,7 +205,7 @@ impl Cluster {
         task: TaskId,
         result: Result<Output, Problem>,
     ) -> Vec<Event> {
-        let task = self.state().task(task).unwrap().clone();
+        let task = self.state().inventory().task(task).unwrap().clone();
         self.report(
             task.host(),
             Report::Step {
@@ -238,6 +226,7 @@ impl Cluster {
     fn work_on(&mut self, task: TaskId, last: Option<Step>) {
         while let Some(step) = self
             .state()
+            .inventory()
             .task(task)
             .unwrap()
             .step()
@@ -262,13 +251,14 @@ impl Cluster {
     /// Makes the leader start all work that is due, and returns the open tasks, oldest first.
     fn start_due(&mut self) -> Vec<Task> {
         while !self.run_due_work().is_empty() {}
-        self.state().open_tasks().cloned().collect()
+        self.state().inventory().open_tasks().cloned().collect()
     }
 
     /// Makes a host remove all leftovers of tasks.
     fn remove_leftovers(&mut self, host: HostId) {
         let next = |state: &Compute| {
             state
+                .inventory()
                 .leftovers()
                 .map(|(leftover, _)| leftover)
                 .find(|leftover| leftover.place.host == host)
@@ -317,7 +307,7 @@ impl Cluster {
         self.report(
             host,
             Report::LeasePolicy {
-                replaces_since: self.state().leases_of(host).since,
+                replaces_since: self.state().inventory().leases_of(host).since,
                 policy,
             },
         )
@@ -411,7 +401,7 @@ impl Cluster {
     }
 
     fn planned(&self, host: HostId, running: &[Running]) -> Vec<PlannedAction> {
-        planned_actions(self.state(), host, Some(running))
+        planned_actions(self.state().tasks(), host, Some(running))
     }
 
     fn actions(&self, host: HostId) -> Vec<Action> {
@@ -431,6 +421,7 @@ impl Cluster {
 
     fn protection_gap_of(&self, name: &str) -> Option<&str> {
         self.state()
+            .copies()
             .protection_gap(self.server(name))
             .map(ProtectionGap::name)
     }

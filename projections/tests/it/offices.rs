@@ -246,7 +246,11 @@ fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
         None,
         "its phones there are not known"
     );
-    let change = changes_of(&world.log.last().unwrap().1, &world.model.protection(), THIS_HOST);
+    let change = changes_of(
+        &world.log.last().unwrap().1,
+        &world.model.protection(),
+        THIS_HOST,
+    );
     assert!(change.overruled.contains(&ip(OFFICE)));
     world.report_attack(OFFICE, PBX2, Scope::Address);
     world.report_attack(OFFICE, PBX1, Scope::AddressPort(5080));

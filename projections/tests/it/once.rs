@@ -404,5 +404,8 @@ fn the_state_hash_differs_for_every_entry() {
     let (model, views) = replay(&world.log);
     assert_eq!(projections::model::state_hash(&model, &views), world.hash());
     let (_, shorter) = replay(&world.log[..18]);
-    assert_ne!(projections::model::state_hash(&model, &shorter), world.hash());
+    assert_ne!(
+        projections::model::state_hash(&model, &shorter),
+        world.hash()
+    );
 }

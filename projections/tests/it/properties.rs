@@ -17,7 +17,10 @@ use projections::model::projection::{Checkpoint, CheckpointError, Projection};
 use projections::model::{CommandBody, Decision, Model, ReadModels, decide, state_hash};
 use projections::protection::firewall::{FirewallPlan, desired_plan, difference};
 use projections::protection::precedence::{AddressRules, Verdict};
-use projections::protection::{BlockItem, BlockSearch, DenylistQuery, DenylistSort, Expiry, ListItem, ListQuery, ListSearch, ListSort, SOFT_BLOCK_SECONDS, SortOrder, page_of, precedence};
+use projections::protection::{
+    BlockItem, BlockSearch, DenylistQuery, DenylistSort, Expiry, ListItem, ListQuery, ListSearch,
+    ListSort, SOFT_BLOCK_SECONDS, SortOrder, page_of, precedence,
+};
 use proptest::prelude::*;
 
 use crate::world::{THIS_HOST, World, attack, auth_failures, replay};

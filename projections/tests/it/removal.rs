@@ -283,7 +283,10 @@ fn a_released_address_leaves_the_other_blocks_of_its_network_alone() {
         world.model.verdict(base, world.now).drops(),
         "its own block is another rule"
     );
-    assert_eq!(world.plan, desired_plan(&world.model.protection(), THIS_HOST, world.now));
+    assert_eq!(
+        world.plan,
+        desired_plan(&world.model.protection(), THIS_HOST, world.now)
+    );
 }
 
 /// The number and the seconds of the block that an attack caused.

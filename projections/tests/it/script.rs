@@ -12,11 +12,13 @@ use log_format::event::{
 };
 use log_format::ids::{ChapterNumber, HostId, JoinTokenId, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
+use projections::cluster::Member;
 use projections::cluster::chapters::{Chapter, ChapterLimits, LogStats};
-use projections::cluster::{Member, chapters};
 use projections::common::Rejection;
 use projections::model::CommandBody;
-use projections::protection::firewall::{AddressPlan, FirewallChange, FirewallPlan, desired_plan, difference};
+use projections::protection::firewall::{
+    AddressPlan, FirewallChange, FirewallPlan, desired_plan, difference,
+};
 use projections::protection::{Expiry, ListItem, Reason, precedence};
 
 use crate::world::{THIS_HOST, World, administrator, attack, auth_failures};
@@ -92,7 +94,7 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
             };
             vec![format!(
                 "{:?}",
-                world.model.due_cut( world.now, &limits, &stats)
+                world.model.due_cut(world.now, &limits, &stats)
             )]
         }
         // Reports of a host about itself; by default the first host.
@@ -100,7 +102,10 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
             let command = world.command(host.parse().unwrap(), 0, parse_command(words));
             describe_outcome(world.carry_out(command), world.now)
         }
-        ["plan"] => plan_lines(&desired_plan(&world.model.protection(), THIS_HOST, world.now), world.now),
+        ["plan"] => plan_lines(
+            &desired_plan(&world.model.protection(), THIS_HOST, world.now),
+            world.now,
+        ),
         ["behind"] => pending_change_lines(
             &difference(
                 &world.plan,

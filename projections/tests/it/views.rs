@@ -9,7 +9,10 @@ use log_format::event::{
 use log_format::ids::{LogIndex, Position};
 use projections::common::{Page, TextFilter};
 use projections::model::CommandBody;
-use projections::protection::{ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, DenylistCounts, DenylistQuery, DenylistSort, KnownNames, SortOrder};
+use projections::protection::{
+    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, DenylistCounts, DenylistQuery, DenylistSort,
+    KnownNames, SortOrder,
+};
 
 use crate::world::{World, attack, list};
 

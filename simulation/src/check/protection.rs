@@ -12,8 +12,8 @@ use log_format::event::{
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::model::Model;
-use projections::protection::firewall::FirewallPlan;
 use projections::protection::firewall;
+use projections::protection::firewall::FirewallPlan;
 
 use super::{Checker, Violation, ensure};
 use crate::host::Host;
@@ -179,7 +179,8 @@ impl Protection {
         };
         let model = &node.model().model;
         let now = model.last_accepted_at();
-        let desired = without_expired_blocks(firewall::desired_plan(&model.protection(), id, now), now);
+        let desired =
+            without_expired_blocks(firewall::desired_plan(&model.protection(), id, now), now);
         let kernel = without_expired_blocks(kernel.clone(), now);
         // If a stronger rule expires, a weaker one takes effect with the next convergence.
         let is_desired_soft_block = |(address, until): (&IpAddr, &Timestamp)| {

@@ -150,10 +150,12 @@ impl Checks {
         let state = self.model.compute();
         self.forced.retain(|(server, host)| {
             state
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .any(|task| task.server() == Some(*server) && task.changes_host())
                 || state
-                    .inventory().leftovers()
+                    .inventory()
+                    .leftovers()
                     .any(|(leftover, _)| (leftover.server, leftover.place.host) == (*server, *host))
         });
         check_pruned(&points_before, state, &events)?;
@@ -232,7 +234,8 @@ impl Checks {
     ) -> Result<(), Violation> {
         let state = self.model.compute();
         let task = state
-            .inventory().tasks()
+            .inventory()
+            .tasks()
             .find(|task| task.server() == Some(id) && task.changes_host());
         let (
             Some(Task {
@@ -255,7 +258,8 @@ impl Checks {
             .is_some_and(|engine| engine.guests.contains_key(&id));
         // A reverted move keeps what the server may have written at its target.
         let leftover = state
-            .inventory().leftovers()
+            .inventory()
+            .leftovers()
             .map(|(leftover, _)| leftover)
             .find(|leftover| {
                 leftover.server == id
@@ -292,7 +296,8 @@ impl Checks {
         let point = self
             .model
             .compute()
-            .inventory().point(leftover.server, id, &leftover.place);
+            .inventory()
+            .point(leftover.server, id, &leftover.place);
         let kept_writes = point.and_then(|point| {
             machines
                 .store(&leftover.place)?
@@ -353,12 +358,14 @@ impl Checks {
             ));
         }
         let leftover = state
-            .inventory().leftovers()
+            .inventory()
+            .leftovers()
             .next()
             .map(|(leftover, _)| format!("{leftover:?} stays"));
         let open_run = || {
             state
-                .copies().plans()
+                .copies()
+                .plans()
                 .find_map(|plan| plan.open_run())
                 .map(|run| format!("{run:?} stays open"))
         };
@@ -375,7 +382,9 @@ impl Checks {
             })
         };
         let absent_host = || {
-            let is_back = |host: &&HostId| state.inventory().host(**host).is_some() && !state.inventory().is_away(**host);
+            let is_back = |host: &&HostId| {
+                state.inventory().host(**host).is_some() && !state.inventory().is_away(**host)
+            };
             machines
                 .engines
                 .keys()
@@ -403,7 +412,8 @@ fn is_interrupted(task: &Task) -> bool {
 /// Whether a server may lack its volume because of a rollback.
 fn awaits_rollback(state: &Compute, server: &Server) -> bool {
     let mut server_tasks = state
-        .inventory().tasks()
+        .inventory()
+        .tasks()
         .filter(|task| task.server() == Some(server.id) && task.at == server.place);
     server_tasks.any(|task| task.is_replacing_volume() || is_interrupted(task))
 }
@@ -434,12 +444,14 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
     }
     let is_used = |id: &ServerId, pool: &str| {
         state
-            .inventory().server(*id)
+            .inventory()
+            .server(*id)
             .is_some_and(|server| server.place.host == host && server.place.pool == pool)
     };
     let has_points = |id: &ServerId| {
         state
-            .inventory().points_of(*id)
+            .inventory()
+            .points_of(*id)
             .iter()
             .any(|point| point.place.host == host && point.place.pool == SHARED)
     };
@@ -451,7 +463,8 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         .map(|(id, _)| id)
         .or(engine.guests.keys().find(|id| {
             state
-                .inventory().server(**id)
+                .inventory()
+                .server(**id)
                 .is_none_or(|server| server.place.host != host)
         }))
         .or(engine
@@ -461,7 +474,8 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         .or(engine.disk.drafts.first());
     let is_named = |snapshot_key: &SnapshotKey| {
         state
-            .inventory().points()
+            .inventory()
+            .points()
             .any(|point| point.place.host == host && snapshot_key_of(point) == *snapshot_key)
     };
     let snapshot = engine
@@ -477,7 +491,8 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
 fn describe_stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
     let is_used = |id: ServerId| {
         state
-            .inventory().server(id)
+            .inventory()
+            .server(id)
             .is_some_and(|server| server.place.pool == SHARED)
     };
     let is_for_snapshots =
@@ -488,7 +503,8 @@ fn describe_stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) ->
         .or(store.drafts.first());
     let snapshot = store.snapshots.keys().find(|snapshot_key| {
         state
-            .inventory().points()
+            .inventory()
+            .points()
             .all(|point| snapshot_key_of(point) != **snapshot_key)
     });
     let snapshot = snapshot
@@ -514,7 +530,12 @@ fn check_pruned(
     for old in points_before
         .iter()
         .filter(is_replica_or_backup)
-        .filter(|old| state.inventory().point(old.server, old.id, &old.place).is_none())
+        .filter(|old| {
+            state
+                .inventory()
+                .point(old.server, old.id, &old.place)
+                .is_none()
+        })
     {
         let removes_its_server = |event: &&ComputeEvent| {
             matches!(event, ComputeEvent::ServerRemoved(removed) if removed.subject.id == old.server
@@ -527,7 +548,8 @@ fn check_pruned(
         let follows_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.copies().plan(schedule).is_some_and(|plan| plan.follows_defaults));
         let are_copies_off = follows_defaults
             && state
-                .inventory().server(old.server)
+                .inventory()
+                .server(old.server)
                 .is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));
         let is_peer = |new: &&RecoveryPoint| {
             (new.purpose == old.purpose && (may_move || new.place == old.place))
@@ -540,7 +562,8 @@ fn check_pruned(
                 .any(|earlier| earlier == peer)
         };
         let has_newer = state
-            .inventory().points_of(old.server)
+            .inventory()
+            .points_of(old.server)
             .iter()
             .filter(is_peer)
             .any(|peer| !is_older(peer));
@@ -554,7 +577,8 @@ fn check_pruned(
 
 fn is_copied(state: &Compute, server: &Server) -> bool {
     state
-        .copies().plans()
+        .copies()
+        .plans()
         .any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
 }
 
@@ -591,7 +615,9 @@ fn check_data_exists(state: &Compute, machines: Machines<'_>) -> Result<(), Viol
             .and_then(|store| store.volume(server.id, &server.place.pool))
             .is_some();
         require(
-            is_there || state.inventory().open_tasks().any(is_exempting) || awaits_rollback(state, server),
+            is_there
+                || state.inventory().open_tasks().any(is_exempting)
+                || awaits_rollback(state, server),
             || format!("no volume: {server:?}"),
         )?;
     }

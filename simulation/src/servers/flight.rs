@@ -410,8 +410,13 @@ impl Site {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
         Some(
-            expected_transfer(state.tasks(), host, request.task, request.epoch_token.server)
-                .is_some_and(|wanted| wanted == *request),
+            expected_transfer(
+                state.tasks(),
+                host,
+                request.task,
+                request.epoch_token.server,
+            )
+            .is_some_and(|wanted| wanted == *request),
         )
     }
 

@@ -231,7 +231,8 @@ pub(super) fn missing_violation(what: &str) -> Violation {
 fn find_task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
     plain
         .state()
-        .inventory().task(id)
+        .inventory()
+        .task(id)
         .ok_or_else(|| missing_violation("the job"))
 }
 
@@ -252,12 +253,14 @@ pub(super) fn run_until<T>(
 fn start_task(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
     let server = cluster
         .state()
-        .inventory().server_named("pbx")
+        .inventory()
+        .server_named("pbx")
         .ok_or_else(|| missing_violation("the server"))?
         .id;
     let backup = cluster
         .state()
-        .inventory().points()
+        .inventory()
+        .points()
         .find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
     let point = backup.ok_or_else(|| missing_violation("the backup"))?.id;
     let takeover = |is_forced| ComputeCommand::Takeover {
@@ -309,7 +312,13 @@ fn start_task(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violatio
         Kind::Failback => {
             submit(cluster, takeover(false))?;
             run_until(cluster, |cluster| {
-                cluster.state().inventory().open_tasks().next().is_none().then_some(())
+                cluster
+                    .state()
+                    .inventory()
+                    .open_tasks()
+                    .next()
+                    .is_none()
+                    .then_some(())
             })?;
             ComputeCommand::Move { server, to: None }
         }
@@ -353,7 +362,13 @@ fn start_task(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violatio
                 },
             )?;
             ComputeCommand::Rollback(run_until(cluster, |cluster| {
-                Some(cluster.state().copies().snapshot_by_label(server, &name)?.id)
+                Some(
+                    cluster
+                        .state()
+                        .copies()
+                        .snapshot_by_label(server, &name)?
+                        .id,
+                )
             })?)
         }
         Kind::ChangePool => ComputeCommand::MoveToPool {
@@ -365,14 +380,20 @@ fn start_task(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violatio
     };
     submit(cluster, command)?;
     run_until(cluster, |cluster| {
-        cluster.state().inventory().open_tasks().next().map(|task| task.id)
+        cluster
+            .state()
+            .inventory()
+            .open_tasks()
+            .next()
+            .map(|task| task.id)
     })
 }
 
 fn is_in_shared_pool(plain: &PlainCluster) -> bool {
     plain
         .state()
-        .inventory().servers()
+        .inventory()
+        .servers()
         .any(|server| server.place.pool == SHARED)
 }
 
@@ -396,7 +417,8 @@ fn create_machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
     let has_pool = |cluster: &PlainCluster, host| {
         cluster
             .state()
-            .inventory().host(host)
+            .inventory()
+            .host(host)
             .is_some_and(|known| known.capabilities.pools.len() > 1)
     };
     run_until(cluster, |cluster| {
@@ -423,7 +445,8 @@ fn create_machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
     cluster.settle()?;
     cluster
         .state()
-        .inventory().server_named("machine")
+        .inventory()
+        .server_named("machine")
         .map(|server| server.id)
         .ok_or_else(|| missing_violation("the machine"))
 }
@@ -458,7 +481,8 @@ fn replica_without_base(
     }
     let oldest = cluster
         .state()
-        .inventory().points_of(server)
+        .inventory()
+        .points_of(server)
         .iter()
         .find(|point| point.place.host == STANDBY);
     oldest
@@ -481,8 +505,14 @@ fn run_to_moment(
             .shells
             .iter()
             .find(|(_, shell)| shell.moment(&name) == Some(moment));
-        let has_lapsed = cluster.state().inventory().task(id)?.output_of(step) == Some(&Output::Lapsed);
-        let is_left_out = !cluster.state().inventory().task(id)?.steps().contains(&step);
+        let has_lapsed =
+            cluster.state().inventory().task(id)?.output_of(step) == Some(&Output::Lapsed);
+        let is_left_out = !cluster
+            .state()
+            .inventory()
+            .task(id)?
+            .steps()
+            .contains(&step);
         (acting_host.is_some() || has_lapsed || is_left_out)
             .then(|| acting_host.map(|(host, _)| *host))
     })

@@ -174,7 +174,8 @@ impl PlainCluster {
         }
         let seen = self
             .state()
-            .networks().all()
+            .networks()
+            .all()
             .map(|network| (network.clone(), BridgeState::Other))
             .collect();
         self.submit(
@@ -472,7 +473,9 @@ impl PlainCluster {
         }
         for _ in 0..MAX_DECISIONS {
             let revision = self.state().inventory().revision();
-            if self.now.subsec_millis() == 0 && self.state().tasks().may_be_due(START.after(self.now)) {
+            if self.now.subsec_millis() == 0
+                && self.state().tasks().may_be_due(START.after(self.now))
+            {
                 self.decide_as_leader(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;
             }
             if revision == self.state().inventory().revision() {

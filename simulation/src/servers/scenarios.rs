@@ -65,7 +65,8 @@ pub fn scenarios() -> Result<usize, Violation> {
     let plain = prepare_cluster()?;
     let pbx = plain
         .state()
-        .inventory().server_named("pbx")
+        .inventory()
+        .server_named("pbx")
         .ok_or_else(|| missing_violation("the server"))?
         .id;
     for (name, scenario) in SCENARIOS {
@@ -135,7 +136,8 @@ impl Fixture {
         })?;
         self.plain
             .state()
-            .inventory().server_named(name)
+            .inventory()
+            .server_named(name)
             .map(|server| server.id)
             .ok_or_else(|| missing_violation(name))
     }
@@ -170,7 +172,8 @@ impl Fixture {
         let point = self
             .plain
             .state()
-            .inventory().replicas(self.server()?)
+            .inventory()
+            .replicas(self.server()?)
             .rfind(|point| point.place.host == to);
         let point = point.map(|point| point.id);
         let takeover = ComputeCommand::Takeover {
@@ -199,7 +202,8 @@ impl Fixture {
     fn server(&self) -> Result<&Server, Violation> {
         self.plain
             .state()
-            .inventory().server(self.pbx)
+            .inventory()
+            .server(self.pbx)
             .ok_or_else(|| missing_violation("the server"))
     }
 
@@ -207,7 +211,8 @@ impl Fixture {
         let hosts = Vec::from_iter(
             self.plain
                 .state()
-                .inventory().replicas(self.server()?)
+                .inventory()
+                .replicas(self.server()?)
                 .map(|point| point.place.host),
         );
         expect(
@@ -308,7 +313,8 @@ fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> CheckR
     fixture.until(|plain| {
         plain
             .state()
-            .inventory().server(pbx)
+            .inventory()
+            .server(pbx)
             .is_some_and(|server| server.place.host == STANDBY)
     })?;
     fixture.inject(STANDBY, Disruption::CutOff, 60);
@@ -560,7 +566,8 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixtur
     fixture.until(|plain| {
         plain
             .state()
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .any(|task| task.result_of(Step::Stop).is_some())
     })?;
     fixture.delay_start(fixture.plain.now)?;
@@ -596,7 +603,8 @@ fn a_move_that_turns_back_keeps_what_was_written_at_its_target(
     let is_kept = fixture
         .plain
         .state()
-        .inventory().points_of(pbx)
+        .inventory()
+        .points_of(pbx)
         .iter()
         .any(|point| point.place.host == VAULT);
     expect(is_kept, "the target keeps its volume as a snapshot")
@@ -623,7 +631,8 @@ fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> CheckResult 
     let output = fixture
         .plain
         .state()
-        .inventory().tasks()
+        .inventory()
+        .tasks()
         .next()
         .and_then(|task| task.output_of(Step::AwaitIdle));
     expect(
@@ -706,7 +715,8 @@ fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(
         fixture
             .plain
             .state()
-            .inventory().tasks()
+            .inventory()
+            .tasks()
             .all(|task| !task.is_failover()),
         "no failover has begun",
     )
@@ -747,7 +757,8 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> CheckResult 
     let has_begun = |plain: &PlainCluster| {
         plain
             .state()
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .any(|task| task.server() == Some(pbx) && task.is_failover())
     };
     for _ in 0..30 {

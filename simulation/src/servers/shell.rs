@@ -265,7 +265,7 @@ impl Site {
             );
         }
         shell.finished.retain(|name| {
-            matches!(name, ActionKey::Step(task, step, _) if at.compute.inventory().task(*task).is_some_and(|task| task.step() == Some(*step)))
+            matches!(name, ActionKey::Step(task, step, _) if at.failover.inventory().task(*task).is_some_and(|task| task.step() == Some(*step)))
         });
         shell.flights.retain(|name, flight| {
             let FlightStatus::Finished(report) = self.advance(*host, flight, context) else {
@@ -273,10 +273,9 @@ impl Site {
             };
             reconciler.on_action_ended(name, report.as_ref());
             shell.finished.insert(name.clone());
-            if let Some(call) = report
-                .as_ref()
-                .and_then(|ended| super::test_calls::test_call_report(at.compute, ended))
-            {
+            if let Some(call) = report.as_ref().and_then(|ended| {
+                super::test_calls::test_call_report(at.failover.inventory(), ended)
+            }) {
                 self.submit_report(*host, call);
             }
             if !name.is_batched()
@@ -302,15 +301,17 @@ impl Site {
             .get(host)
             .and_then(|engine| engine.capabilities());
         if at
-            .compute
-            .tasks().has_capabilities(*host, capabilities.as_ref(), at.lease_seconds)
+            .failover
+            .inventory()
+            .has_capabilities(*host, capabilities.as_ref(), at.lease_seconds)
         {
             shell.capabilities_due = None;
             return;
         }
         let since = *shell.capabilities_due.get_or_insert(at.now);
-        let needs_renewal =
-            capabilities.is_some() && at.lease_seconds > 0 && !at.compute.inventory().has_leases(*host);
+        let needs_renewal = capabilities.is_some()
+            && at.lease_seconds > 0
+            && !at.failover.inventory().has_leases(*host);
         let renewal = if needs_renewal && since <= at.now {
             reconciler.leases.renewal_since(since)
         } else {
@@ -354,25 +355,30 @@ impl Site {
         }
         let watch = shell.watch.get_or_insert(Watch::new(*host));
         let mut findings = Default::default();
-        let orders = watch.orders(at.compute, &unheard, at.now);
+        let orders = watch.orders(at.failover, &unheard, at.now);
         if engine.is_up() {
             engine.agent.apply_orders(&orders, at.now);
             findings = engine.agent.findings(at.now);
-            if shell.prepared_revision.replace(at.compute.inventory().revision()) != Some(at.compute.inventory().revision())
+            if shell
+                .prepared_revision
+                .replace(at.failover.inventory().revision())
+                != Some(at.failover.inventory().revision())
             {
-                engine.startable = alone::startable_servers(at.compute, *host);
+                engine.startable = alone::startable_servers(at.failover, *host);
                 engine.borrowed.retain(|startable| {
-                    alone::ran_alone_report(at.compute, *host, startable).is_some()
+                    alone::ran_alone_report(at.failover, *host, startable).is_some()
                 });
             }
             if self.external_requests.removed.contains(host) {
                 engine.startable.clear();
             }
         }
-        let deleted = engine
-            .borrowed
-            .iter()
-            .filter(|startable| at.compute.inventory().server(startable.epoch_token.server).is_none());
+        let deleted = engine.borrowed.iter().filter(|startable| {
+            at.failover
+                .inventory()
+                .server(startable.epoch_token.server)
+                .is_none()
+        });
         for startable in deleted {
             engine.guests.remove(&startable.epoch_token.server);
         }
@@ -380,10 +386,10 @@ impl Site {
             engine
                 .borrowed
                 .iter()
-                .filter_map(|startable| alone::ran_alone_report(at.compute, *host, startable)),
+                .filter_map(|startable| alone::ran_alone_report(at.failover, *host, startable)),
         );
         for report in watch
-            .reports(at.compute, &orders, &findings, at.now)
+            .reports(at.failover, &orders, &findings, at.now)
             .into_iter()
             .chain(alone_reports)
         {
@@ -436,9 +442,9 @@ impl Site {
             Effect::Run(planned) => {
                 let server = planned
                     .server_whose_volume_is_used()
-                    .and_then(|id| at.compute.inventory().server(id));
+                    .and_then(|id| at.failover.inventory().server(id));
                 if let Some(lost) =
-                    server.and_then(|server| engine.lost_snapshots(at.compute, server))
+                    server.and_then(|server| engine.lost_snapshots(at.failover.copies(), server))
                 {
                     self.submit_report(*host, lost);
                 }

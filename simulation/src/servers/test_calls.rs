@@ -2,8 +2,8 @@
 
 use log_format::event::{Step, TestCall, TestCallFault, TestCallOccasion};
 use log_format::ids::TaskId;
+use projections::inventory::Inventory;
 use projections::inventory::Report;
-use projections::model::Compute;
 
 /// Every second server fails its call before the command.
 pub(super) const fn call_works_before_update(task: TaskId) -> bool {
@@ -18,7 +18,7 @@ const fn call_works_after_update(task: TaskId) -> bool {
 }
 
 /// The call that a host reports before the end of this step.
-pub(super) fn test_call_report(compute: &Compute, ended: &Report) -> Option<Report> {
+pub(super) fn test_call_report(inventory: &Inventory, ended: &Report) -> Option<Report> {
     let Report::Step {
         task,
         step,
@@ -43,7 +43,7 @@ pub(super) fn test_call_report(compute: &Compute, ended: &Report) -> Option<Repo
         ..TestCall::default()
     };
     Some(Report::TestCall {
-        server: compute.inventory().task(task)?.server()?,
+        server: inventory.task(task)?.server()?,
         occasion,
         task: Some(task),
         call,

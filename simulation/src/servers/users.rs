@@ -102,7 +102,8 @@ pub(super) fn random_defaults(prng: &mut Prng, state: &Compute) -> DefaultsChang
     ];
     let datasets = Vec::from_iter(
         state
-            .copies().datasets()
+            .copies()
+            .datasets()
             .map(|dataset| BackupTarget::Dataset(dataset.name.clone()))
             .chain([BackupTarget::Off]),
     );
@@ -123,7 +124,9 @@ pub(super) fn random_defaults(prng: &mut Prng, state: &Compute) -> DefaultsChang
 
 /// A random per-server safety setting.
 pub(super) fn random_safety_option(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
-    let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.inventory().servers()))?.id]);
+    let other = OtherServers(vec![
+        prng.pick(&Vec::from_iter(state.inventory().servers()))?.id,
+    ]);
     let options = [
         ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
         ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
@@ -212,10 +215,14 @@ pub(super) fn rescue(
     state: &Compute,
     is_away: impl Fn(HostId) -> bool,
 ) -> Option<ComputeCommand> {
-    let mut lost = state.inventory().servers().filter(|server| is_away(server.place.host));
+    let mut lost = state
+        .inventory()
+        .servers()
+        .filter(|server| is_away(server.place.host));
     let point = lost.find_map(|server| {
         state
-            .inventory().replicas(server)
+            .inventory()
+            .replicas(server)
             .rfind(|point| !is_away(point.place.host))
     })?;
     let server = point.server;
@@ -293,7 +300,10 @@ pub(super) fn random_command(
             name: Some(random_name(prng)),
             nic: Some(random_nic(prng)),
         },
-        13..=14 => ComputeCommand::Cancel(prng.pick(&state.inventory().open_tasks().collect::<Vec<_>>())?.id),
+        13..=14 => ComputeCommand::Cancel(
+            prng.pick(&state.inventory().open_tasks().collect::<Vec<_>>())?
+                .id,
+        ),
         15 => replication(
             state.copies().plan(&plan)?.schedule.clone(),
             false,
@@ -340,15 +350,17 @@ fn command_for_server(
             grace_seconds: None,
         },
         4 => ComputeCommand::Delete(server.id),
-        5..=6 if state.inventory().servers().count() < MAX_SERVERS => ComputeCommand::Clone(NewClone {
-            with_trunks: false,
-            original: server.id,
-            name: random_name(prng),
-            nic: random_nic(prng),
-            replicate: None,
-            exclusion: BackupExclusion::Next,
-            is_on: true,
-        }),
+        5..=6 if state.inventory().servers().count() < MAX_SERVERS => {
+            ComputeCommand::Clone(NewClone {
+                with_trunks: false,
+                original: server.id,
+                name: random_name(prng),
+                nic: random_nic(prng),
+                replicate: None,
+                exclusion: BackupExclusion::Next,
+                is_on: true,
+            })
+        }
         8 => readdress(prng, state, server)?,
         5..=7 => {
             let grace_seconds = prng.pick(&[0, 2, 15]).copied();

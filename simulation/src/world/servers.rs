@@ -69,8 +69,12 @@ impl World {
         let leaders = nodes
             .iter()
             .filter(|(_, node)| node.consensus().role == Role::Leader);
-        let due =
-            leaders.filter(|(host, node)| node.model().compute().tasks().may_be_due(host.now(now).wall));
+        let due = leaders.filter(|(host, node)| {
+            node.model()
+                .compute()
+                .tasks()
+                .may_be_due(host.now(now).wall)
+        });
         for host in Vec::from_iter(due.map(|(host, _)| host.id)) {
             self.submit(
                 host,

@@ -118,7 +118,8 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
 
     let disabled_plans = model
         .compute()
-        .copies().plans()
+        .copies()
+        .plans()
         .filter(|plan| !plan.schedule.is_enabled);
     let jobs_off = disabled_plans
         .map(|plan| plan.schedule.name.clone())
@@ -188,7 +189,10 @@ fn check_cluster_is_unused(model: &Model, is_alone: bool) -> Result<(), String> 
     let obstacles = [
         (!is_alone, "other hosts"),
         (model.accounts().users().next().is_some(), "users"),
-        (compute.inventory().servers().next().is_some(), "virtual servers"),
+        (
+            compute.inventory().servers().next().is_some(),
+            "virtual servers",
+        ),
         (compute.networks().all().next().is_some(), "networks"),
         (compute.copies().datasets().next().is_some(), "datasets"),
     ];
@@ -214,7 +218,8 @@ fn adapt_to_host(
 ) -> Result<Vec<(String, String)>, String> {
     let pools = model
         .compute()
-        .inventory().host(config.host)
+        .inventory()
+        .host(config.host)
         .map_or(&[][..], |host| &host.capabilities.pools);
     let mut left_out = Vec::new();
     let mut dataset_without_pool = None;

@@ -2,9 +2,9 @@
 //! log, and the transfers to and from other hosts.
 //!
 //! The *engine service* is the root process that runs containers and VMs. The main type is
-//! `EngineHost`, this host's client for that service. The decisions are pure functions in
-//! `projections::plan`. The files here are their *shell*: they carry the decisions out, and report
-//! the results to the log.
+//! `EngineHost`, this host's client for that service. The decisions are pure functions in the
+//! `plan` modules of `projections`. The files here are their *shell*: they carry the decisions out,
+//! and report the results to the log.
 
 mod actions;
 pub(crate) mod alone;

@@ -212,7 +212,7 @@ mod tests {
     use futures_util::FutureExt;
     use log_format::ids::{CommandId, HostId};
     use projections::access::Caller;
-use projections::model::CommandBody;
+    use projections::model::CommandBody;
 
     use super::*;
 

@@ -6,7 +6,10 @@ use std::time::Duration;
 use log_format::event::{Country, FileDigest};
 use log_format::ids::{HostId, Level, LogIndex};
 use log_format::time::Timestamp;
-use projections::cluster::host_status::{Danger, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, ReportsStatus, SensorStatus};
+use projections::cluster::host_status::{
+    Danger, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus,
+    ReportsStatus, SensorStatus,
+};
 use projections::common::AlertKind;
 use protobuf::Message;
 

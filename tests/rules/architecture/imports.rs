@@ -175,13 +175,13 @@ impl Modules {
         let place = self.module_of(path)?;
         self.0[place].imports.iter().find_map(|(name, target)| {
             let rest = path.strip_prefix(name.as_slice())?;
-            Some([target, rest].concat())
+            Some([target.as_slice(), rest].concat())
         })
     }
 
     /// The module that a path leads to or into.
     fn module_of(&self, path: &[String]) -> Option<&ModulePath> {
-        let prefixes = (1..=path.len()).rev().map(|length| &path[..length]);
+        let prefixes = (0..=path.len()).rev().map(|length| &path[..length]);
         prefixes
             .into_iter()
             .find_map(|prefix| self.0.get_key_value(prefix))

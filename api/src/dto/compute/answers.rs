@@ -40,7 +40,11 @@ impl ComputeView<'_> {
             .collect::<Vec<_>>();
         external_networks.retain(|network| {
             rights.has(Privilege::SipRead)
-                && self.compute.networks().server_sending_from(network.addr()).is_none()
+                && self
+                    .compute
+                    .networks()
+                    .server_sending_from(network.addr())
+                    .is_none()
         });
         let unreported = Service::default();
         let systems = external_networks.iter().map(|network| {

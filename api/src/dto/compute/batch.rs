@@ -44,7 +44,11 @@ fn row(batch: &projections::inventory::Batch, state: BatchRowState, subject: &Su
 }
 
 impl ComputeView<'_> {
-    fn update_of(self, batch: &projections::inventory::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
+    fn update_of(
+        self,
+        batch: &projections::inventory::Batch,
+        subject: &Subject,
+    ) -> Option<BatchRowUpdate> {
         let task = self.compute.inventory().update_task_in(batch, subject.id)?;
         let running_task = batch
             .items

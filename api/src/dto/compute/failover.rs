@@ -14,7 +14,10 @@ use super::{ComputeView, escape_for_display};
 
 impl ComputeView<'_> {
     pub(super) fn failover(self, server: &Server) -> Option<ServerFailover> {
-        let outcome = self.compute.failover().failover_decision(server, self.now)?;
+        let outcome = self
+            .compute
+            .failover()
+            .failover_decision(server, self.now)?;
         let detail = match outcome {
             Ok(recovery)
                 if matches!(
@@ -30,7 +33,8 @@ impl ComputeView<'_> {
             Ok(recovery)
                 if let Some(end) = self
                     .compute
-                    .inventory().cold_start_wait_until(server.place.host)
+                    .inventory()
+                    .cold_start_wait_until(server.place.host)
                     .filter(|end| self.now < *end) =>
             {
                 format!(
@@ -83,9 +87,17 @@ impl ComputeView<'_> {
         let lease_end = || since.after(self.compute.failover().wait_after_renewal(server));
         let end = match self.compute.failover().is_kept_by_gateway(server) {
             true => self.compute.failover().unanswered_since(server.id)?,
-            false => self.compute.failover().lease_end(server).unwrap_or_else(lease_end),
+            false => self
+                .compute
+                .failover()
+                .lease_end(server)
+                .unwrap_or_else(lease_end),
         };
-        Some(end).max(self.compute.inventory().cold_start_wait_until(server.place.host))
+        Some(end).max(
+            self.compute
+                .inventory()
+                .cold_start_wait_until(server.place.host),
+        )
     }
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.
@@ -99,11 +111,12 @@ impl ComputeView<'_> {
                 ..
             }
         ) && self.compute.failover().has_lease(server)
-            && (self.compute.failover().may_proceed_at_lease_end(task) || task.is_before(Step::Stop));
+            && (self.compute.failover().may_proceed_at_lease_end(task)
+                || task.is_before(Step::Stop));
         let host_name = self.host_name(host);
         let lease_end = self.compute.failover().lease_end(server);
-        let is_claimed =
-            self.compute.failover().is_gateway_fence_armed(server.id) && self.compute.failover().needs_claims(server);
+        let is_claimed = self.compute.failover().is_gateway_fence_armed(server.id)
+            && self.compute.failover().needs_claims(server);
         let long_lease = if is_claimed {
             None
         } else {

@@ -10,7 +10,10 @@ use projections::networks::filtered_text;
 use super::ComputeView;
 
 impl ComputeView<'_> {
-    pub(crate) fn filtered_packets(self, server: &projections::inventory::Server) -> Vec<FilteredPackets> {
+    pub(crate) fn filtered_packets(
+        self,
+        server: &projections::inventory::Server,
+    ) -> Vec<FilteredPackets> {
         let drops = server.profile.address_filter() != AddressFilter::Observe;
         let to_response = |packet: Filtered| FilteredPackets {
             kind: packet.name().into(),
@@ -20,12 +23,17 @@ impl ComputeView<'_> {
             remedy: self.command_that_allows(server, packet),
         };
         self.compute
-            .networks().filtered_packets(server)
+            .networks()
+            .filtered_packets(server)
             .map(to_response)
             .collect()
     }
 
-    fn command_that_allows(self, server: &projections::inventory::Server, packet: Filtered) -> Option<String> {
+    fn command_that_allows(
+        self,
+        server: &projections::inventory::Server,
+        packet: Filtered,
+    ) -> Option<String> {
         let name = &server.profile.name;
         let customer = &server.profile.customer;
         Some(match packet {
@@ -54,7 +62,11 @@ impl ComputeView<'_> {
     }
 }
 
-fn command_that_opens(server: &projections::inventory::Server, address: IpAddr, port: u16) -> Option<String> {
+fn command_that_opens(
+    server: &projections::inventory::Server,
+    address: IpAddr,
+    port: u16,
+) -> Option<String> {
     let network = &server
         .profile
         .addresses()

@@ -141,7 +141,8 @@ impl<'a> ComputeView<'a> {
     fn copied_at(self, server: &Server) -> Option<Timestamp> {
         let newest = self
             .compute
-            .inventory().recoveries(server)
+            .inventory()
+            .recoveries(server)
             .next()
             .map(|recovery| recovery.point.map_or(self.now, |point| point.taken_at));
         newest.or_else(|| {

@@ -28,12 +28,14 @@ impl<'a> ComputeView<'a> {
         };
         let progress = self
             .compute
-            .failover().drain_progress(host)
+            .failover()
+            .drain_progress(host)
             .into_iter()
             .filter(|(server, _)| is_visible(server));
         let dependents = self
             .compute
-            .networks().dependents_of(host)
+            .networks()
+            .dependents_of(host)
             .into_iter()
             .filter(|(server, ..)| is_visible(server));
         let dependent = |(server, address, why): (&Server, IpAddr, Dependence)| {
@@ -55,7 +57,8 @@ impl<'a> ComputeView<'a> {
             lease: HostLease {
                 seconds: self
                     .compute
-                    .inventory().host(host)
+                    .inventory()
+                    .host(host)
                     .map_or(0, |known| known.lease_seconds),
                 unplugs: policy.unplugs,
                 state,
@@ -64,19 +67,22 @@ impl<'a> ComputeView<'a> {
             draining: self.compute.inventory().is_draining(host),
             deadline: self
                 .compute
-                .inventory().drain_of(host)
+                .inventory()
+                .drain_of(host)
                 .map(|drain| drain.deadline.into()),
             drain: progress
                 .map(|(server, state)| self.drained_server(host, server, state))
                 .collect(),
             here: self
                 .compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| server.place.host == host && is_visible(server))
                 .count(),
             moved_away: self
                 .compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| is_former_host(server, host) && is_visible(server))
                 .count(),
             ties: if rights.has_access_to_all() {
@@ -97,7 +103,10 @@ impl<'a> ComputeView<'a> {
             }
             DrainState::Moving(task) => (MoveState::Moving, Some(task)),
             DrainState::Failed(task) => (MoveState::Failed, task),
-            DrainState::Done => (MoveState::Done, self.compute.inventory().last_move_of(server.id)),
+            DrainState::Done => (
+                MoveState::Done,
+                self.compute.inventory().last_move_of(server.id),
+            ),
         };
         let target = task
             .and_then(|task| task.work.target())
@@ -115,11 +124,13 @@ impl<'a> ComputeView<'a> {
             to: to.map(|host| self.host_name(host)),
             calls: task.and_then(|task| self.idle_wait(task)?.calls),
             overdue: task.is_some_and(is_overdue),
-            awaits_phones: task.is_some_and(|task| self.compute.servers().awaits_phones(task, self.now)),
+            awaits_phones: task
+                .is_some_and(|task| self.compute.servers().awaits_phones(task, self.now)),
             phones_back: task.and_then(|task| self.phones_back(task)),
             awaits_copy: self
                 .compute
-                .inventory().replicas(server)
+                .inventory()
+                .replicas(server)
                 .map(|point| point.place.host == host)
                 .min()
                 == Some(true),

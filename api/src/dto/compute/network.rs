@@ -63,7 +63,12 @@ impl ComputeView<'_> {
         };
         Tunnels {
             encrypt: compute.networks().encryption_mode().name().into(),
-            tunnels: compute.networks().tunnels().into_iter().map(tunnel).collect(),
+            tunnels: compute
+                .networks()
+                .tunnels()
+                .into_iter()
+                .map(tunnel)
+                .collect(),
             keys: compute.networks().tunnel_hosts().filter_map(key).collect(),
             generation: compute.networks().key_generation(),
         }
@@ -72,7 +77,8 @@ impl ComputeView<'_> {
     pub(crate) fn hook_errors(self, network: &event::ServerNetwork) -> Vec<String> {
         let holders = self
             .compute
-            .networks().holders()
+            .networks()
+            .holders()
             .filter(|(address, _)| network.range.contains(address));
         holders
             .filter_map(|(address, holder)| {
@@ -104,10 +110,11 @@ impl ComputeView<'_> {
             } else {
                 None
             };
-            let is_lost =
-                trouble.is_some() || (is_up && compute.inventory().fault_since(host, &fault).is_some());
+            let is_lost = trouble.is_some()
+                || (is_up && compute.inventory().fault_since(host, &fault).is_some());
             let peers = path.into_iter().flat_map(|path| &path.peers);
-            let unheard = peers.filter(|(peer, is_up)| !is_up && !compute.inventory().is_away(*peer));
+            let unheard =
+                peers.filter(|(peer, is_up)| !is_up && !compute.inventory().is_away(*peer));
             NetworkPath {
                 host: self.host(host),
                 reached: if is_lost {
@@ -126,7 +133,11 @@ impl ComputeView<'_> {
     /// How a network is fenced. Until all hosts have reported on its bridge, the network may still
     /// turn out to have a gateway.
     fn network_fence(self, network: &event::ServerNetwork) -> Fence {
-        match self.compute.networks().is_cluster_internal(network).is_none()
+        match self
+            .compute
+            .networks()
+            .is_cluster_internal(network)
+            .is_none()
             || self.compute.failover().has_single_gateway(network)
         {
             true => self.compute.failover().network_fence(network).name().into(),
@@ -145,7 +156,8 @@ impl ComputeView<'_> {
             at: forwarding.outside.address.to_string(),
             host: self
                 .compute
-                .networks().forwarding_host(forwarding)
+                .networks()
+                .forwarding_host(forwarding)
                 .map(|host| self.host(host)),
             follows: forwarding.host.is_none(),
             closed: self.leads_to_closed_port(server, *forward),
@@ -170,7 +182,8 @@ impl ComputeView<'_> {
 
     pub(super) fn move_warnings(self, server: &Server) -> Vec<MoveWarning> {
         self.compute
-            .networks().move_warnings(server)
+            .networks()
+            .move_warnings(server)
             .into_iter()
             .map(|(warning, network)| MoveWarning {
                 code: warning.name().into(),
@@ -190,8 +203,12 @@ impl ComputeView<'_> {
             })
         });
         let fault = event::HostFault::Uplink(network.name.clone());
-        let cut_off = hosts_for_servers(self.views)
-            .filter(|host| self.compute.inventory().fault_since(*host, &fault).is_some());
+        let cut_off = hosts_for_servers(self.views).filter(|host| {
+            self.compute
+                .inventory()
+                .fault_since(*host, &fault)
+                .is_some()
+        });
         let hosts = self
             .views
             .hosts
@@ -201,10 +218,11 @@ impl ComputeView<'_> {
         let policy = self.compute.networks().policy_of(network);
         let next_free = self
             .compute
-            .networks().free_address(network, hosts, &self.views.endpoints);
+            .networks()
+            .free_address(network, hosts, &self.views.endpoints);
         let routing = self.compute.networks().routing_of(network);
-        let not_routing =
-            hosts_for_servers(self.views).filter(|host| self.compute.networks().lacks_route(*host, network));
+        let not_routing = hosts_for_servers(self.views)
+            .filter(|host| self.compute.networks().lacks_route(*host, network));
         ServerNetwork {
             name: network.name.clone(),
             customer: network.customer.clone(),
@@ -227,7 +245,8 @@ impl ComputeView<'_> {
             reaches_console: policy.reaches_console,
             reaches: self
                 .compute
-                .networks().reach_rules_of_network(network)
+                .networks()
+                .reach_rules_of_network(network)
                 .iter()
                 .map(ToString::to_string)
                 .collect(),
@@ -238,7 +257,12 @@ impl ComputeView<'_> {
             routed: routing.is_routed,
             span: routing.spans,
             on_move: routing.on_move,
-            follows: self.compute.networks().address_failover_of(network).name().into(),
+            follows: self
+                .compute
+                .networks()
+                .address_failover_of(network)
+                .name()
+                .into(),
             not_routing: not_routing.map(|host| self.host(host)).collect(),
             hook_errors: Vec::new(),
             fence: self.network_fence(network),

@@ -62,7 +62,8 @@ impl ComputeView<'_> {
         } = self.readiness_response(measured, cluster, rights);
         let rows = self.server_rows(
             self.compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| may_see_server(rights, server)),
         );
         let down = rows
@@ -124,7 +125,8 @@ impl ComputeView<'_> {
             .retain(|(server, _)| may_see_server(rights, server));
         let rows = self.server_rows(
             self.compute
-                .inventory().servers_at(host)
+                .inventory()
+                .servers_at(host)
                 .filter(|server| may_see_server(rights, server)),
         );
         HostUsage {

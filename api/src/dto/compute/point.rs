@@ -22,7 +22,8 @@ impl ComputeView<'_> {
             return point.server;
         }
         self.compute
-            .inventory().points()
+            .inventory()
+            .points()
             .filter(is_same)
             .min_by_key(|other| other.taken_at)
             .map_or(point.server, |first| first.server)
@@ -45,7 +46,8 @@ impl ComputeView<'_> {
             server_exists: self.compute.inventory().server(point.server).is_some(),
             original_server_id: self
                 .compute
-                .copies().original_of(self.original_server_id(point))
+                .copies()
+                .original_of(self.original_server_id(point))
                 .to_string(),
             engine: point.profile.engine.name().into(),
             kind: point.purpose.name().into(),
@@ -56,7 +58,11 @@ impl ComputeView<'_> {
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             age_unknown: self.is_in_the_future(point),
-            size_bytes: self.compute.copies().facts(point).and_then(|facts| facts.bytes),
+            size_bytes: self
+                .compute
+                .copies()
+                .facts(point)
+                .and_then(|facts| facts.bytes),
             check: self.restore_test_result(point),
             outdated: self.compute.copies().is_outdated(point)
                 && matches!(

@@ -28,18 +28,23 @@ impl ComputeView<'_> {
         let used = |resource| {
             Some(
                 self.compute
-                    .customers().amount_used(&self.views.accounts, customer, resource),
+                    .customers()
+                    .amount_used(&self.views.accounts, customer, resource),
             )
         };
-        let with_own_quota = Resource::ALL
-            .into_iter()
-            .filter(|resource| self.compute.customers().configured_quota(customer, *resource).is_some());
+        let with_own_quota = Resource::ALL.into_iter().filter(|resource| {
+            self.compute
+                .customers()
+                .configured_quota(customer, *resource)
+                .is_some()
+        });
         let limits = self.compute.customers().limits_of(customer);
         CustomerQuotas {
             name: customer.to_owned(),
             id: self
                 .compute
-                .customers().usage()
+                .customers()
+                .usage()
                 .customer_named(customer)
                 .map_or(0, |customer| customer.id),
             limits: CustomerLimits {
@@ -73,7 +78,10 @@ impl ComputeView<'_> {
                 .suspension(customer)
                 .map(|suspension| suspension.reason.clone()),
             contents: Some(customer_contents(
-                &self.compute.customers().customer_contents(accounts, customer, self.now),
+                &self
+                    .compute
+                    .customers()
+                    .customer_contents(accounts, customer, self.now),
             )),
             ..self.quotas(customer)
         }
@@ -86,7 +94,8 @@ impl ComputeView<'_> {
         text: fn(&CustomerDescribed) -> &String,
     ) -> Option<String> {
         self.compute
-            .customers().description_of(customer)
+            .customers()
+            .description_of(customer)
             .map(text)
             .filter(|text| !text.is_empty())
             .cloned()
@@ -108,7 +117,8 @@ impl ComputeView<'_> {
         search.matches(customer)
             || self
                 .compute
-                .customers().description_of(customer)
+                .customers()
+                .description_of(customer)
                 .is_some_and(|described| search.matches(&described.display_name))
     }
 
@@ -128,7 +138,8 @@ impl ComputeView<'_> {
                 host: self.host(host),
                 servers: self
                     .compute
-                    .inventory().servers()
+                    .inventory()
+                    .servers()
                     .filter(|server| server.place.host == host)
                     .count(),
                 processors: capacity.map(|capacity| capacity.processors),

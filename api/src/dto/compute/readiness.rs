@@ -12,7 +12,9 @@ use log_format::event::{
 use log_format::ids::ServerId;
 use projections::access::Rights;
 use projections::alerts::readiness_report as readiness;
-use projections::alerts::readiness_report::{BackupState, BackupSummary, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome};
+use projections::alerts::readiness_report::{
+    BackupState, BackupSummary, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
+};
 use projections::cluster::cluster_view::ClusterView;
 use projections::copies::DefaultsChange;
 use projections::failover::Survival;
@@ -73,8 +75,12 @@ impl ComputeView<'_> {
                     .is_some_and(|seconds| u64::from(seconds) > PhonesBack::MAX_WAIT.as_secs())
                 && self.compute.inventory().replicas(server).next().is_some()
         };
-        let long_registrations =
-            sorted_names(self.compute.inventory().servers().filter(has_long_registrations));
+        let long_registrations = sorted_names(
+            self.compute
+                .inventory()
+                .servers()
+                .filter(has_long_registrations),
+        );
         Readiness {
             left_to_majority: left_to_majority.collect(),
             long_registrations,
@@ -236,9 +242,13 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn defaults(self) -> SafetyDefaults {
-        let is_chosen = self.compute.copies().defaults().is_some() || self.compute.copies().awaits_defaults();
+        let is_chosen =
+            self.compute.copies().defaults().is_some() || self.compute.copies().awaits_defaults();
         defaults_response(
-            &self.compute.copies().defaults_after(&DefaultsChange::default()),
+            &self
+                .compute
+                .copies()
+                .defaults_after(&DefaultsChange::default()),
             is_chosen,
         )
     }
@@ -252,12 +262,15 @@ impl ComputeView<'_> {
         let is_chosen = self.defaults().chosen;
         let visible = self
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| may_see_server(rights, server));
         let servers = Vec::from_iter(visible.map(|server| {
             (
                 server,
-                self.compute.copies().effective_defaults_under(&new_defaults, server),
+                self.compute
+                    .copies()
+                    .effective_defaults_under(&new_defaults, server),
             )
         }));
         let servers_whose_feature_changes =
@@ -313,10 +326,9 @@ impl ComputeView<'_> {
                     .filter(is_visible),
             )
         };
-        let plans =
-            Vec::from_iter(self.compute.copies().plans_of(server).filter(|plan| {
-                plan.schedule.is_enabled && self.compute.copies().schedule_copies(plan, server)
-            }));
+        let plans = Vec::from_iter(self.compute.copies().plans_of(server).filter(|plan| {
+            plan.schedule.is_enabled && self.compute.copies().schedule_copies(plan, server)
+        }));
         let plans_to_hosts = || {
             plans
                 .iter()
@@ -341,7 +353,8 @@ impl ComputeView<'_> {
             copied_every_minutes: plans_to_hosts().map(|plan| plan.cycle_of(server)).min(),
             taken_over: self
                 .compute
-                .inventory().is_shared(&server.place)
+                .inventory()
+                .is_shared(&server.place)
                 .then(|| server.shared_failover())
                 .or(mode)
                 .map(|mode| mode.name().into()),

@@ -31,7 +31,11 @@ impl ComputeView<'_> {
 
     /// The host that receives the copies of all the job's servers; `None` if they go to several.
     fn common_target_host(self, plan: &ScheduleState) -> Option<HostId> {
-        let selected = self.compute.inventory().servers().filter(|server| plan.selects(server));
+        let selected = self
+            .compute
+            .inventory()
+            .servers()
+            .filter(|server| plan.selects(server));
         let mut hosts = selected.filter_map(|server| self.compute.copies().copy_host(plan, server));
         hosts
             .next()
@@ -46,7 +50,10 @@ impl ComputeView<'_> {
             Destination::AnyHost(keep) => (self.common_target_host(plan), Some(*keep), None),
             Destination::Site(_, keep) => (None, Some(*keep), None),
             Destination::Dataset(name) => (
-                self.compute.copies().dataset(name).map(|dataset| dataset.place.host),
+                self.compute
+                    .copies()
+                    .dataset(name)
+                    .map(|dataset| dataset.place.host),
                 None,
                 Some(name.clone()),
             ),
@@ -61,7 +68,8 @@ impl ComputeView<'_> {
         };
         let mut servers: Vec<_> = self
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| plan.selects(server))
             .collect();
         servers.retain(|server| rights.has_access_to(&server.profile.customer));
@@ -189,7 +197,8 @@ impl ComputeView<'_> {
     pub(crate) fn run(self, run: &projections::copies::Run) -> Run {
         let is_live = |id| {
             self.compute
-                .inventory().task(id)
+                .inventory()
+                .task(id)
                 .is_some_and(|task| task.end.is_none() && task.run() == Some(run.id))
         };
         let live = self.progress.iter().filter(|(task, _)| is_live(*task));
@@ -221,7 +230,12 @@ impl ComputeView<'_> {
             completed: run.tally.completed + run.tally.routine,
             failed: run.tally.failed,
             waiting: run.waiting.len(),
-            checking: self.compute.inventory().open_tasks().filter(is_check_of_run).count(),
+            checking: self
+                .compute
+                .inventory()
+                .open_tasks()
+                .filter(is_check_of_run)
+                .count(),
             failed_checks: run.tally.failed_restore_tests,
         }
     }
@@ -240,12 +254,14 @@ impl ComputeView<'_> {
             check: dataset.tests_each_backup,
             backups: self
                 .compute
-                .inventory().points()
+                .inventory()
+                .points()
                 .filter(|point| point.purpose == purpose)
                 .count(),
             repository: self
                 .compute
-                .copies().repository(&dataset.name)
+                .copies()
+                .repository(&dataset.name)
                 .map(|state| DatasetRepository {
                     location: escape_for_display(&state.repository.location),
                     open: state.is_open,

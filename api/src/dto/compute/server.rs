@@ -41,7 +41,8 @@ impl ComputeView<'_> {
         let reason = self.why_fenced_by_majority(server);
         let fence = self
             .compute
-            .failover().is_gateway_fence_armed(server.id)
+            .failover()
+            .is_gateway_fence_armed(server.id)
             .then_some(Fence::Gateway);
         Server {
             fence: fence.or(reason.as_ref().map(|_| Fence::Majority)),
@@ -61,7 +62,8 @@ impl ComputeView<'_> {
             },
             home_country: self
                 .compute
-                .servers().home_country(server)
+                .servers()
+                .home_country(server)
                 .map(|country| country.to_string()),
             always_call: server
                 .profile
@@ -120,11 +122,13 @@ impl ComputeView<'_> {
             failover: self.failover(server),
             taken_over_by: self
                 .compute
-                .sites().taken_over_by(server.id)
+                .sites()
+                .taken_over_by(server.id)
                 .map(|away| away.site.clone()),
             from_site: self
                 .compute
-                .sites().source_server(server.id)
+                .sites()
+                .source_server(server.id)
                 .map(|source_server| source_server.site.clone()),
             endings: self.endings_without_output(server),
             host: self.host(server.place.host),
@@ -164,7 +168,8 @@ impl ComputeView<'_> {
             rules: rule_overrides(profile),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().into(),
-            replication_jobs: self.job_names(server, projections::copies::ScheduleState::is_replication),
+            replication_jobs: self
+                .job_names(server, projections::copies::ScheduleState::is_replication),
             backup_jobs: self.job_names(server, |plan| !plan.is_replication()),
             recovery: self.recovery_status(server),
             backup: self.newest_backup(server),
@@ -178,12 +183,16 @@ impl ComputeView<'_> {
 
     fn newest_open_task_id(self, server: &projections::inventory::Server) -> Option<String> {
         self.compute
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .rfind(|task| task.server() == Some(server.id))
             .map(|task| task.id.to_string())
     }
 
-    fn endings_without_output(self, server: &projections::inventory::Server) -> Option<ServerEndings> {
+    fn endings_without_output(
+        self,
+        server: &projections::inventory::Server,
+    ) -> Option<ServerEndings> {
         let endings = self.health_if_on(server)?.endings.clone()?;
         Some(ServerEndings {
             last_output: Vec::new(),
@@ -229,23 +238,27 @@ impl ComputeView<'_> {
     ) -> Vec<String> {
         let plans = self
             .compute
-            .copies().plans_of(server)
+            .copies()
+            .plans_of(server)
             .filter(|plan| is_of_kind(plan));
         plans.map(|plan| plan.schedule.name.clone()).collect()
     }
 
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
     /// A point at a site counts only without one in the cluster, since no failover can use it.
-    pub(crate) fn recovery_status(self, server: &projections::inventory::Server) -> Option<ServerRecovery> {
+    pub(crate) fn recovery_status(
+        self,
+        server: &projections::inventory::Server,
+    ) -> Option<ServerRecovery> {
         let replication_plans = |is_to_site: bool| {
-            let replicating = self
-                .compute
-                .copies().plans_of(server)
-                .filter(|plan| plan.is_replication() && self.compute.copies().schedule_copies(plan, server));
+            let replicating = self.compute.copies().plans_of(server).filter(|plan| {
+                plan.is_replication() && self.compute.copies().schedule_copies(plan, server)
+            });
             replicating.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let targets = BTreeSet::from_iter(
-            replication_plans(false).filter_map(|plan| self.compute.copies().copy_host(plan, server)),
+            replication_plans(false)
+                .filter_map(|plan| self.compute.copies().copy_host(plan, server)),
         );
         let sites = BTreeSet::from_iter(replication_plans(true).filter_map(site_of));
         let replica = self.compute.inventory().replicas(server).next_back();
@@ -277,10 +290,12 @@ impl ComputeView<'_> {
     fn shared_with(self, server: &projections::inventory::Server) -> Option<Vec<HostName>> {
         let hosts = self
             .compute
-            .inventory().sharing_hosts(server)
+            .inventory()
+            .sharing_hosts(server)
             .map(|at| self.host(at.host));
         self.compute
-            .inventory().is_shared(&server.place)
+            .inventory()
+            .is_shared(&server.place)
             .then(|| hosts.collect())
     }
 
@@ -293,7 +308,8 @@ impl ComputeView<'_> {
             pool: server.place.pool.clone(),
             kind: self
                 .compute
-                .inventory().pool(&server.place)
+                .inventory()
+                .pool(&server.place)
                 .map(|pool| pool.kind.name().into()),
             provisioned_bytes: usage.map(|usage| usage.provisioned_bytes),
             referenced_bytes: usage.and_then(|usage| usage.referenced_bytes),

@@ -10,7 +10,10 @@ use crate::ports::{ServerCondition, ServerHealth};
 
 impl<'a> ComputeView<'a> {
     /// The latest health report on a server from its host.
-    pub(crate) fn health_of(self, server: &projections::inventory::Server) -> Option<&'a ServerHealth> {
+    pub(crate) fn health_of(
+        self,
+        server: &projections::inventory::Server,
+    ) -> Option<&'a ServerHealth> {
         let (_, report) = self
             .health
             .iter()
@@ -19,7 +22,10 @@ impl<'a> ComputeView<'a> {
     }
 
     /// Like [`Self::health_of`], but `None` for a server that is switched off.
-    pub(crate) fn health_if_on(self, server: &projections::inventory::Server) -> Option<&'a ServerHealth> {
+    pub(crate) fn health_if_on(
+        self,
+        server: &projections::inventory::Server,
+    ) -> Option<&'a ServerHealth> {
         if server.is_on {
             self.health_of(server)
         } else {
@@ -57,8 +63,9 @@ impl<'a> ComputeView<'a> {
     /// Whether this host has been without a leader for so long that a server's lease may have
     /// ended. A server that its gateway keeps on the network is shown as its host reports it.
     fn may_be_unplugged(self, server: &projections::inventory::Server) -> bool {
-        let is_reported_by_host =
-            || self.compute.failover().is_kept_by_gateway(server) && self.health_of(server).is_some();
+        let is_reported_by_host = || {
+            self.compute.failover().is_kept_by_gateway(server) && self.health_of(server).is_some()
+        };
         server.is_on
             && self.is_stale_for(server)
             && self.compute.failover().is_leased(server)
@@ -85,7 +92,11 @@ impl<'a> ComputeView<'a> {
     pub(crate) fn displayed_state(self, server: &projections::inventory::Server) -> ServerState {
         let state = self.compute.inventory().state_of(server);
         let host_answers = self.is_active(server.place.host)
-            && self.compute.inventory().capabilities_of(server.place.host).is_ok();
+            && self
+                .compute
+                .inventory()
+                .capabilities_of(server.place.host)
+                .is_ok();
         // The state is unknown while the host does not answer, unless a running task determines it,
         // or the server answers its standbys.
         if (!host_answers || self.may_be_unplugged(server))

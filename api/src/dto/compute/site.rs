@@ -54,17 +54,20 @@ impl<'a> ComputeView<'a> {
         let name = &state.site.name;
         let plans = || {
             self.compute
-                .copies().plans()
+                .copies()
+                .plans()
                 .filter(|plan| site_of(plan) == Some(name))
         };
         let sent_at = |server: &Server| {
             self.compute
-                .sites().last_sent_to(name, server.id)
+                .sites()
+                .last_sent_to(name, server.id)
                 .map(|point| point.taken_at)
         };
         let is_taken_over = |server: &Server| {
             self.compute
-                .sites().taken_over_by(server.id)
+                .sites()
+                .taken_over_by(server.id)
                 .is_some_and(|away| away.site == *name)
         };
         let is_concerned = |server: &&Server| {
@@ -74,7 +77,8 @@ impl<'a> ComputeView<'a> {
         };
         let servers = self
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(is_concerned)
             .map(|server| SiteServer {
                 id: server.id.to_string(),
@@ -100,7 +104,8 @@ impl<'a> ComputeView<'a> {
             jobs: plans().map(|plan| plan.schedule.name.clone()).collect(),
             newest_point_at: self
                 .compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter_map(sent_at)
                 .max()
                 .map(Time::from),
@@ -144,7 +149,10 @@ impl<'a> ComputeView<'a> {
 
     fn server_of_source(self, newest: &event::RecoveryPoint, policy: &SourcePolicy) -> SiteServer {
         let source_spec = self.compute.failover().spec_at_source(newest);
-        let lost = self.compute.servers().lost_in_takeover(&source_spec, policy);
+        let lost = self
+            .compute
+            .servers()
+            .lost_in_takeover(&source_spec, policy);
         let points = || self.compute.sites().points_from_site(newest.server);
         let local_server = self.compute.inventory().server(newest.server);
         let reported = self.compute.sites().reported_state_of(newest.server);
@@ -174,7 +182,8 @@ impl<'a> ComputeView<'a> {
                 network: source_network.clone(),
                 to: self
                     .compute
-                    .networks().network(network)
+                    .networks()
+                    .network(network)
                     .map(|network| network.name.clone()),
             });
         let mut networks = Vec::from_iter(mapped);
@@ -182,7 +191,11 @@ impl<'a> ComputeView<'a> {
             .newest_points_of(source)
             .map(|point| self.compute.failover().spec_at_source(point))
         {
-            let unmapped = self.compute.failover().unmapped_networks(&spec, policy).into_iter();
+            let unmapped = self
+                .compute
+                .failover()
+                .unmapped_networks(&spec, policy)
+                .into_iter();
             networks.extend(unmapped.map(|name| SiteNetwork {
                 network: name.to_owned(),
                 to: None,
@@ -195,13 +208,22 @@ impl<'a> ComputeView<'a> {
 
     /// The recovery points that this cluster keeps for a source cluster.
     pub(crate) fn points_of_source(self, source: &str, policy: &SourcePolicy) -> SitePoints {
-        let of_server = |(server, _): (ServerId, _)| self.compute.copies().held_points(server, policy);
-        let mut points = Vec::from_iter(self.compute.sites().servers_of_source(source).flat_map(of_server));
+        let of_server =
+            |(server, _): (ServerId, _)| self.compute.copies().held_points(server, policy);
+        let mut points = Vec::from_iter(
+            self.compute
+                .sites()
+                .servers_of_source(source)
+                .flat_map(of_server),
+        );
         points.sort_by_key(|(point, _)| point.taken_at);
         let items = points.iter().rev().map(|(point, until)| SitePoint {
             id: point.id.to_string(),
             site: source.to_owned(),
-            server: ServerName::new(point.server, &self.compute.failover().spec_at_source(point).name),
+            server: ServerName::new(
+                point.server,
+                &self.compute.failover().spec_at_source(point).name,
+            ),
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             held_until: Time::from(*until),

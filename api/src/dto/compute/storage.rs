@@ -11,7 +11,11 @@ use super::{ComputeView, cause, escape_for_display, hosts_for_servers};
 
 impl ComputeView<'_> {
     pub(crate) fn storage(self, host: HostId, spaces: &[Space]) -> HostStorage {
-        let capabilities = self.compute.inventory().host(host).map(|known| &known.capabilities);
+        let capabilities = self
+            .compute
+            .inventory()
+            .host(host)
+            .map(|known| &known.capabilities);
         let pools = capabilities
             .into_iter()
             .flat_map(|capabilities| &capabilities.pools)
@@ -45,7 +49,8 @@ impl ComputeView<'_> {
             active: self.is_active(host),
             missing: self
                 .compute
-                .inventory().missing_for_containers(host)
+                .inventory()
+                .missing_for_containers(host)
                 .as_ref()
                 .map(shown_prerequisite),
             virtualization: capabilities
@@ -63,13 +68,15 @@ impl ComputeView<'_> {
             pools: pools.collect(),
             awaited_pools: self
                 .compute
-                .failover().awaited_pools(host)
+                .failover()
+                .awaited_pools(host)
                 .iter()
                 .map(|pool| escape_for_display(&pool.name))
                 .collect(),
             servers: self
                 .compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| server.place.host == host)
                 .count(),
         }
@@ -106,8 +113,12 @@ impl ComputeView<'_> {
             )
         });
         templates.dedup_by_key(|template| (template.name.clone(), template.engine));
-        let is_ready = hosts_for_servers(self.views)
-            .any(|host| self.compute.inventory().missing_for_containers(host).is_none());
+        let is_ready = hosts_for_servers(self.views).any(|host| {
+            self.compute
+                .inventory()
+                .missing_for_containers(host)
+                .is_none()
+        });
         TemplateList {
             total: templates.len(),
             items: templates.into_iter().map(template).collect(),
@@ -117,7 +128,8 @@ impl ComputeView<'_> {
                 None
             } else {
                 self.compute
-                    .inventory().missing_for_containers(this_host)
+                    .inventory()
+                    .missing_for_containers(this_host)
                     .as_ref()
                     .map(shown_prerequisite)
             },

@@ -87,7 +87,8 @@ impl<'a> ComputeView<'a> {
                 .map_or(TaskState::Running, |(_, ending)| ending.name().into()),
             cleaning_up: self
                 .compute
-                .inventory().leftovers()
+                .inventory()
+                .leftovers()
                 .any(|(_, left_by)| left_by == Some(task.id)),
             can_cancel: can_cancel(task),
             automatic: task.is_failover(),
@@ -162,16 +163,22 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The recovery point or backup that a scheduled job's task has made.
-    fn point_made_by(self, task: &projections::inventory::Task) -> Option<&'a event::RecoveryPoint> {
+    fn point_made_by(
+        self,
+        task: &projections::inventory::Task,
+    ) -> Option<&'a event::RecoveryPoint> {
         task.run().and_then(|_| match task.repository {
             Some(_) => self
                 .compute
-                .inventory().points_of(task.server()?)
+                .inventory()
+                .points_of(task.server()?)
                 .iter()
                 .find(|point| point.id == task.point()),
-            None => self
-                .compute
-                .inventory().point(task.server()?, task.point(), task.work.target()?),
+            None => {
+                self.compute
+                    .inventory()
+                    .point(task.server()?, task.point(), task.work.target()?)
+            }
         })
     }
 
@@ -180,7 +187,8 @@ impl<'a> ComputeView<'a> {
         let subject = task.subject.as_ref()?;
         let name = self
             .compute
-            .inventory().server(subject.id)
+            .inventory()
+            .server(subject.id)
             .map_or(&subject.name, |server| &server.profile.name);
         Some(ServerName::new(subject.id, name))
     }
@@ -314,7 +322,9 @@ fn fenced_clients(task: &projections::inventory::Task) -> Vec<String> {
         .collect()
 }
 
-fn failure_and_canceller(task: &projections::inventory::Task) -> (Option<&event::Problem>, Option<String>) {
+fn failure_and_canceller(
+    task: &projections::inventory::Task,
+) -> (Option<&event::Problem>, Option<String>) {
     match &task.end {
         None => (task.problem.as_ref(), None),
         Some((_, TaskOutcome::Completed)) => (None, None),

@@ -12,7 +12,8 @@ use super::ComputeView;
 impl ComputeView<'_> {
     fn toll_gap(self, server: &Server) -> Option<TollGap> {
         self.compute
-            .servers().toll_gap(server, self.hosting.views.settings.current())
+            .servers()
+            .toll_gap(server, self.hosting.views.settings.current())
     }
 
     pub(super) fn toll_fraud(self, server: &Server) -> TollFraudProtection {
@@ -26,13 +27,15 @@ impl ComputeView<'_> {
             detail: gap.map(|gap| gap.reason().to_owned()),
             home_source: self
                 .compute
-                .servers().home_country_with_source(server)
+                .servers()
+                .home_country_with_source(server)
                 .map(|(_, source)| source.name().into()),
             trunk_prefixes: configured_prefixes.to_vec(),
             learned_prefixes,
             unreadable_calls: self
                 .compute
-                .servers().dialling(server.id)
+                .servers()
+                .dialling(server.id)
                 .map_or(0, |dialling| dialling.unreadable),
             stopped: stop
                 .iter()

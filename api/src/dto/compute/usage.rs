@@ -84,7 +84,9 @@ pub(crate) fn with_rows(
 ) -> MonthUsage {
     let book = compute.customers().usage();
     let downtime_of = |row: &ServerUsage| {
-        compute.servers().downtime(calendar_month, &row.subject.customer, row.subject.id, now)
+        compute
+            .servers()
+            .downtime(calendar_month, &row.subject.customer, row.subject.id, now)
     };
     let sum = |rows: &[ServerUsage]| {
         rows.iter()

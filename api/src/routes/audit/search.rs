@@ -7,8 +7,8 @@ use serde::Deserialize;
 
 use crate::error::ApiError;
 use crate::ports::IndexOrTime;
+use crate::routes::audit::entry_filter::find_subject;
 use crate::routes::call::Call;
-use crate::routes::entry_filter::find_subject;
 use crate::routes::past::parse_at;
 use crate::routes::read_context::ReadContext;
 

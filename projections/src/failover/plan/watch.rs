@@ -19,7 +19,7 @@ use log_format::ids::{Epoch, HostId, TaskId};
 
 use crate::failover::Failover;
 use crate::inventory::{FencingReport, Report, Server, Task};
-use crate::networks::ProbeVerdict;
+use crate::networks::{Networks, ProbeVerdict};
 
 /// After this long without a ping, a standby probes the servers of a host. The time can be short,
 /// since probing is harmless.
@@ -146,7 +146,7 @@ impl Watch {
             .collect()
     }
 
-    /// The agent's last verdict about each network, for [`Compute::uplink_report`].
+    /// The agent's last verdict about each network, for `uplink_report`.
     pub const fn verdicts(&self) -> &BTreeMap<String, ProbeVerdict> {
         &self.verdicts
     }
@@ -282,7 +282,7 @@ impl Watch {
             .paths
             .iter()
             .filter_map(|(name, path)| self.path_report(failover, name, path));
-        let paths = Vec::from_iter(paths.take(crate::networks::Networks::MAX_BRIDGES_REPORTED));
+        let paths = Vec::from_iter(paths.take(Networks::MAX_BRIDGES_REPORTED));
         let statuses = BTreeMap::from_iter(
             findings
                 .watch_statuses

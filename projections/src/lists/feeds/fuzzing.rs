@@ -2,8 +2,7 @@
 
 use log_format::event::AddressList;
 
-use super as feeds;
-
+use crate::lists::feeds;
 use crate::lists::formats::{Wanted, read};
 
 /// Parses bytes as an allowlist, as a denylist and as a feed.

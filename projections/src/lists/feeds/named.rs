@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 use thiserror::Error;
 
 use crate::common::canonical_network;
-use crate::lists::formats as lists;
+use crate::lists::formats;
 use crate::lists::formats::{AddressRange, End, Entry, Skip, Summary, Unreadable, Wanted};
 
 /// The maximum number of single addresses per address family. The longest blocklists have a few
@@ -121,7 +121,7 @@ impl Pages {
             is_plain: false,
         };
         let mut is_too_long = false;
-        let summary = lists::read(file, wanted, &mut |line, found| {
+        let summary = formats::read(file, wanted, &mut |line, found| {
             let FeedEntries { v4, v6, networks } = &self.named;
             is_too_long |= networks.len() > MAX_NETWORKS_BEFORE_DEDUP
                 || v4.len() + v6.len() > MAX_NETWORKS_BEFORE_DEDUP * 4;

@@ -11,7 +11,7 @@ use crate::access::{Rights, forbid_unless};
 use crate::cluster::Times;
 use crate::common::{Refused, Rejection};
 use crate::customers::{CustomerCommand, NetworkOffer};
-use crate::inventory::{Decided, Task, TaskEndings};
+use crate::inventory::{self, Decided, Task, TaskEndings};
 use crate::model::command::Command;
 use crate::model::state::Model;
 use crate::networks::RoutingCommand;
@@ -34,7 +34,7 @@ pub(crate) fn decide(
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let keeps_settings = keeps_settings(&compute_command);
     let compute = &model.compute;
-    let base = crate::inventory::Rules {
+    let base = inventory::Rules {
         hosts: &model.hosts,
         license: &model.license,
         settings: &model.settings,
@@ -108,7 +108,7 @@ pub(crate) fn decide(
 impl TaskEndings for Compute {
     fn end_task(
         &self,
-        base: &crate::inventory::Rules<'_>,
+        base: &inventory::Rules<'_>,
         task: &Task,
         outcome: TaskOutcome,
     ) -> Vec<Event> {
@@ -134,7 +134,7 @@ fn dispatch_probed(
 ) -> Decided {
     let command = ComputeCommand::from(claim);
     let keeps_settings = keeps_settings(&command);
-    let base = crate::inventory::Rules {
+    let base = inventory::Rules {
         rights: rules.base.rights.clone(),
         keeps_settings,
         probed: &answers,

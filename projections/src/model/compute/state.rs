@@ -5,26 +5,26 @@ use std::collections::BTreeSet;
 use log_format::ids::SecretId;
 use serde::{Deserialize, Serialize};
 
-use crate::copies::Copies;
-use crate::customers::Customers;
-use crate::failover::Failover;
+use crate::copies::{self, Copies};
+use crate::customers::{self, Customers};
+use crate::failover::{self, Failover};
 use crate::inventory::Inventory;
 use crate::model::state::Model;
-use crate::networks::Networks;
-use crate::servers::Servers;
-use crate::sites::Sites;
-use crate::tasks::Tasks;
+use crate::networks::{self, Networks};
+use crate::servers::{self, Servers};
+use crate::sites::{self, Sites};
+use crate::tasks::{self, Tasks};
 
 /// The state of servers and all that belongs to them: one part for each subject.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Compute {
     pub(super) inventory: Inventory,
-    pub(super) sites: crate::sites::State,
-    pub(super) networks: crate::networks::State,
-    pub(super) copies: crate::copies::State,
-    pub(super) customers: crate::customers::State,
-    pub(super) servers: crate::servers::State,
-    pub(super) failover: crate::failover::State,
+    pub(super) sites: sites::State,
+    pub(super) networks: networks::State,
+    pub(super) copies: copies::State,
+    pub(super) customers: customers::State,
+    pub(super) servers: servers::State,
+    pub(super) failover: failover::State,
 }
 
 impl Compute {
@@ -40,77 +40,77 @@ impl Compute {
         Sites::new(&self.sites, self.inventory())
     }
 
-    pub(crate) fn sites_mut(&mut self) -> crate::sites::Fold<'_> {
-        crate::sites::Fold::new(&mut self.sites, &mut self.inventory)
+    pub(crate) fn sites_mut(&mut self) -> sites::Fold<'_> {
+        sites::Fold::new(&mut self.sites, &mut self.inventory)
     }
 
     pub fn networks(&self) -> Networks<'_> {
         Networks::new(&self.networks, self.sites())
     }
 
-    pub(crate) fn networks_mut(&mut self) -> crate::networks::Fold<'_> {
-        let sites = crate::sites::Fold::new(&mut self.sites, &mut self.inventory);
-        crate::networks::Fold::new(&mut self.networks, sites)
+    pub(crate) fn networks_mut(&mut self) -> networks::Fold<'_> {
+        let sites = sites::Fold::new(&mut self.sites, &mut self.inventory);
+        networks::Fold::new(&mut self.networks, sites)
     }
 
     pub fn copies(&self) -> Copies<'_> {
         Copies::new(&self.copies, self.networks())
     }
 
-    pub(crate) fn copies_mut(&mut self) -> crate::copies::Fold<'_> {
-        let sites = crate::sites::Fold::new(&mut self.sites, &mut self.inventory);
-        let networks = crate::networks::Fold::new(&mut self.networks, sites);
-        crate::copies::Fold::new(&mut self.copies, networks)
+    pub(crate) fn copies_mut(&mut self) -> copies::Fold<'_> {
+        let sites = sites::Fold::new(&mut self.sites, &mut self.inventory);
+        let networks = networks::Fold::new(&mut self.networks, sites);
+        copies::Fold::new(&mut self.copies, networks)
     }
 
     pub fn customers(&self) -> Customers<'_> {
         Customers::new(&self.customers, self.copies())
     }
 
-    pub(crate) fn customers_mut(&mut self) -> crate::customers::Fold<'_> {
-        let sites = crate::sites::Fold::new(&mut self.sites, &mut self.inventory);
-        let networks = crate::networks::Fold::new(&mut self.networks, sites);
-        let copies = crate::copies::Fold::new(&mut self.copies, networks);
-        crate::customers::Fold::new(&mut self.customers, copies)
+    pub(crate) fn customers_mut(&mut self) -> customers::Fold<'_> {
+        let sites = sites::Fold::new(&mut self.sites, &mut self.inventory);
+        let networks = networks::Fold::new(&mut self.networks, sites);
+        let copies = copies::Fold::new(&mut self.copies, networks);
+        customers::Fold::new(&mut self.customers, copies)
     }
 
     pub fn servers(&self) -> Servers<'_> {
         Servers::new(&self.servers, self.customers())
     }
 
-    pub(crate) fn servers_mut(&mut self) -> crate::servers::Fold<'_> {
-        let sites = crate::sites::Fold::new(&mut self.sites, &mut self.inventory);
-        let networks = crate::networks::Fold::new(&mut self.networks, sites);
-        let copies = crate::copies::Fold::new(&mut self.copies, networks);
-        let customers = crate::customers::Fold::new(&mut self.customers, copies);
-        crate::servers::Fold::new(&mut self.servers, customers)
+    pub(crate) fn servers_mut(&mut self) -> servers::Fold<'_> {
+        let sites = sites::Fold::new(&mut self.sites, &mut self.inventory);
+        let networks = networks::Fold::new(&mut self.networks, sites);
+        let copies = copies::Fold::new(&mut self.copies, networks);
+        let customers = customers::Fold::new(&mut self.customers, copies);
+        servers::Fold::new(&mut self.servers, customers)
     }
 
     pub fn failover(&self) -> Failover<'_> {
         Failover::new(&self.failover, self.servers())
     }
 
-    pub(crate) fn failover_mut(&mut self) -> crate::failover::Fold<'_> {
-        let sites = crate::sites::Fold::new(&mut self.sites, &mut self.inventory);
-        let networks = crate::networks::Fold::new(&mut self.networks, sites);
-        let copies = crate::copies::Fold::new(&mut self.copies, networks);
-        let customers = crate::customers::Fold::new(&mut self.customers, copies);
-        let servers = crate::servers::Fold::new(&mut self.servers, customers);
-        crate::failover::Fold::new(&mut self.failover, servers)
+    pub(crate) fn failover_mut(&mut self) -> failover::Fold<'_> {
+        let sites = sites::Fold::new(&mut self.sites, &mut self.inventory);
+        let networks = networks::Fold::new(&mut self.networks, sites);
+        let copies = copies::Fold::new(&mut self.copies, networks);
+        let customers = customers::Fold::new(&mut self.customers, copies);
+        let servers = servers::Fold::new(&mut self.servers, customers);
+        failover::Fold::new(&mut self.failover, servers)
     }
 
     pub fn tasks(&self) -> Tasks<'_> {
         Tasks::new(self.failover())
     }
 
-    pub(crate) fn tasks_mut(&mut self) -> crate::tasks::Fold<'_> {
-        let sites = crate::sites::Fold::new(&mut self.sites, &mut self.inventory);
-        let networks = crate::networks::Fold::new(&mut self.networks, sites);
-        let copies = crate::copies::Fold::new(&mut self.copies, networks);
-        let customers = crate::customers::Fold::new(&mut self.customers, copies);
-        let servers = crate::servers::Fold::new(&mut self.servers, customers);
-        let failover = crate::failover::Fold::new(&mut self.failover, servers);
-        crate::tasks::Fold::new(failover)
+    pub(crate) fn tasks_mut(&mut self) -> tasks::Fold<'_> {
+        let sites = sites::Fold::new(&mut self.sites, &mut self.inventory);
+        let networks = networks::Fold::new(&mut self.networks, sites);
+        let copies = copies::Fold::new(&mut self.copies, networks);
+        let customers = customers::Fold::new(&mut self.customers, copies);
+        let servers = servers::Fold::new(&mut self.servers, customers);
+        let failover = failover::Fold::new(&mut self.failover, servers);
+        tasks::Fold::new(failover)
     }
 }
 

@@ -13,7 +13,10 @@ use log_format::ids::{CommandId, HostId, Incarnation, JoinTokenId, Origin, Origi
 use log_format::time::Timestamp;
 
 use super::*;
-use crate::protection::BlockTable;
+use crate::access::Caller;
+use crate::cluster::{MAX_JOIN_TOKEN_SECONDS, MAX_JOIN_TOKENS, MAX_MEMBERS, Preset};
+use crate::protection::block_table::BlockTable;
+use crate::protection::{BlockItem, ListItem, MAX_DENIED, MAX_RELEASES};
 
 fn source(last: u8) -> IpAddr {
     IpAddr::from([192, 0, 2, last])
@@ -190,7 +193,8 @@ fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
     assert_eq!(model.addresses.denied.len(), MAX_DENIED);
     assert_eq!(model.addresses.automatic_denials().next(), Some(denied(2)));
     model.addresses.blocks.release(source(1));
-    let end = began.after(crate::protection::DENIED_AT_LEAST + std::time::Duration::from_nanos(2));
+    let end = began
+        .after(crate::protection::addresses::DENIED_AT_LEAST + std::time::Duration::from_nanos(2));
     assert_eq!(model.next_expiry(), Some(end));
     assert_eq!(expired_events(&model, end).len(), 1);
 }

@@ -9,6 +9,7 @@ use log_format::time::Timestamp;
 
 use crate::access::{Caller, HOUSEKEEPING};
 use crate::common::Rejection;
+use crate::common::{Calendar, Day};
 use crate::mail::*;
 use crate::model::command::{Command, CommandBody};
 use crate::model::decide::{Decision, decide};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::form::Form;
 use super::*;
-use crate::protection::Outline;
+use crate::protection::attacks::Outline;
 
 /// The newest form that a release has written. Its golden files, and those before, never change.
 const RELEASED_FORM: u32 = 1;

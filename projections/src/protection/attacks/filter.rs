@@ -17,6 +17,7 @@ use thiserror::Error;
 use super::{ATTACKS_KEPT_FOR, AttackRow};
 use crate::common::TextFilter;
 use crate::inventory::{Endpoint, Endpoints};
+use crate::protection::owners::Systems;
 use crate::protection::views::endpoints::AddressRanges;
 
 /// The maximum number of terms of a search, since each may cost a pass over the log.
@@ -81,7 +82,7 @@ pub(super) enum Condition {
     Country(Option<Country>),
     Host(Vec<HostId>),
     /// The victim was one of these systems when it was attacked.
-    Owned(crate::protection::owners::Systems),
+    Owned(Systems),
     /// The victim is in these ranges, or outside of them.
     System {
         ranges: AddressRanges,
@@ -148,7 +149,7 @@ impl AttackFilter {
 
     /// Only attacks on these systems, from the time at which their customer got them.
     #[must_use]
-    pub fn on_systems(self, systems: crate::protection::owners::Systems) -> Self {
+    pub fn on_systems(self, systems: Systems) -> Self {
         self.and(Condition::Owned(systems))
     }
 

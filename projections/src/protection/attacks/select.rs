@@ -11,6 +11,7 @@ use super::column::{Column, Dictionary};
 use super::filter::{AttackFilter, Condition, Range as Stretch, Term};
 use super::rows::{CodedRows, MatchingRows};
 use super::segment::Segment;
+use crate::protection::owners::Systems;
 
 /// The number of rows that are marked at a time. A page is mostly found in the first few thousand.
 const BLOCK_ROWS: usize = 4_096;
@@ -101,10 +102,7 @@ impl<'a> Selector<'a> {
 }
 
 /// The rows whose victim was one of these systems at their time; `None` if there are none.
-fn rows_of_owned_systems<'s>(
-    systems: &crate::protection::owners::Systems,
-    segment: &'s Segment,
-) -> Option<Marking<'s>> {
+fn rows_of_owned_systems<'s>(systems: &Systems, segment: &'s Segment) -> Option<Marking<'s>> {
     let victims = &segment.victims;
     let mut by_first_row = std::collections::BTreeMap::<usize, Vec<u16>>::new();
     for code in victims.codes_where(|victim| systems.owned_since(victim).is_some()) {

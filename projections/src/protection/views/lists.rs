@@ -7,8 +7,7 @@ use log_format::event::{Actor, AddressList, Text};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 
-use super::denylist::SortOrder;
-use super::denylist::{AllowedRow, Denied, DenylistView, Reason, denied_row};
+use super::denylist::{AllowedRow, Denied, DenylistView, Reason, SortOrder, denied_row};
 use super::search::{ListSearch, page_of};
 use super::state::ProtectionViews;
 use crate::common::{Found, NeverBlocked, Page, TextFilter, special_meaning_within};

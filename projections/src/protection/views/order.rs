@@ -11,8 +11,10 @@ use log_format::event::{Scope, network_of};
 use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
 
-use super::denylist::{AllowedRow, Denied, DenylistCounts, DenylistRow, DenylistView, Detail};
-use super::denylist::{block_row, denied_row, scope_of};
+use super::denylist::{
+    AllowedRow, Denied, DenylistCounts, DenylistRow, DenylistView, Detail, block_row, denied_row,
+    scope_of,
+};
 use super::newest::Newest;
 use crate::common::{Found, Listed as _, Page};
 use crate::protection::block_table::Block;

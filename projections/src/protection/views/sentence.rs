@@ -14,8 +14,7 @@ use super::explain::{Explanation, PanicOpened};
 use super::known_sources::KnownSourceRow;
 use crate::access::SYSTEM;
 use crate::cluster::Exclusion;
-use crate::common::quoted_text;
-use crate::common::{NeverBlocked, actor_phrase, counted, moment};
+use crate::common::{NeverBlocked, actor_phrase, counted, moment, quoted_text};
 use crate::protection::incidents::is_unblocked_guessing;
 use crate::protection::precedence::{CountryAccess, Passed, Step, Verdict};
 
@@ -163,7 +162,9 @@ impl Explanation<'_> {
 
     fn never_blocked_sentence(&self, why: NeverBlocked) -> String {
         let name = match why {
-            NeverBlocked::Host(host) => self.views.hosts.get(host).map(|row| quoted_text(&row.name)),
+            NeverBlocked::Host(host) => {
+                self.views.hosts.get(host).map(|row| quoted_text(&row.name))
+            }
             NeverBlocked::Loopback
             | NeverBlocked::Unspecified
             | NeverBlocked::Multicast
@@ -529,6 +530,9 @@ mod tests {
 
     #[test]
     fn untrusted_text_cannot_leave_its_quotes() {
-        assert_eq!(quoted_text(&Text::new(b"a\" b\x1b[2J")), "\"a' b\\u001b[2J\"");
+        assert_eq!(
+            quoted_text(&Text::new(b"a\" b\x1b[2J")),
+            "\"a' b\\u001b[2J\""
+        );
     }
 }

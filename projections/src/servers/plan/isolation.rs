@@ -22,7 +22,7 @@ pub struct ClusterPorts {
     pub console_ports: BTreeSet<u16>,
 }
 
-/// The isolation of one host's guests, without what [`super::inbound::inbound`] adds. Equal states
+/// The isolation of one host's guests, without what `protection::inbound` adds. Equal states
 /// give equal values.
 pub fn isolation(servers: Servers<'_>, host: HostId, cluster: ClusterPorts) -> Isolation {
     let own_networks = servers

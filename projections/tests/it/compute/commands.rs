@@ -165,7 +165,7 @@ fn reports() -> Vec<Report> {
         Report::SpentRemoved(vec![leftover]),
         Report::LastCopies,
         Report::Hook(engine_protocol::HookResult {
-            address: routing::PUBLIC,
+            address: crate::compute::networks::routing::PUBLIC,
             generation: 7,
             problem: None,
         }),
@@ -195,7 +195,7 @@ fn reports() -> Vec<Report> {
             addresses: Vec::new(),
             services_in_use: None,
         },
-        super::encryption::encryption_report(TWO, Some(KeySlot::Odd)),
+        super::networks::encryption::encryption_report(TWO, Some(KeySlot::Odd)),
         failed_test_call(),
         Report::Dialling {
             server: SERVER,
@@ -214,7 +214,7 @@ fn failed_test_call() -> Report {
         server: SERVER,
         occasion,
         task: Some(TASK),
-        call: test_calls::REFUSED_CALL,
+        call: crate::compute::servers::test_calls::REFUSED_CALL,
     }
 }
 
@@ -811,7 +811,7 @@ fn commands() -> Vec<ComputeCommand> {
             }),
             ComputeCommand::Replicate(SERVER),
             ComputeCommand::BackUp(SERVER),
-            routing::add_public(Some("switch")),
+            crate::compute::networks::routing::add_public(Some("switch")),
             ComputeCommand::KeepCalls(projections::customers::RetentionChange {
                 message_days: Some(3),
                 ..Default::default()
@@ -861,7 +861,9 @@ fn commands() -> Vec<ComputeCommand> {
             }),
             ComputeCommand::TestCall {
                 server: SERVER,
-                command: TestCallCommand::Set(test_calls::account("199", "600")),
+                command: TestCallCommand::Set(crate::compute::servers::test_calls::account(
+                    "199", "600",
+                )),
             },
             ComputeCommand::SetHome(Default::default()),
             ComputeCommand::AllowTollCalls(SERVER),
@@ -895,12 +897,12 @@ fn further_routing_commands() -> [ComputeCommand; 6] {
         ports: PortRange::single(5070),
     };
     [
-        routing::span("lan", true),
-        routing::forward(SERVER, (5070, 5070), 5060, None),
+        crate::compute::networks::routing::span("lan", true),
+        crate::compute::networks::routing::forward(SERVER, (5070, 5070), 5060, None),
         ComputeCommand::Routing(remove),
         ComputeCommand::Routing(RoutingCommand::MoveForwards {
             server: SERVER,
-            address: Some(routing::PUBLIC),
+            address: Some(crate::compute::networks::routing::PUBLIC),
         }),
         ComputeCommand::Routing(RoutingCommand::ChangePorts {
             server: SERVER,
@@ -977,12 +979,12 @@ fn no_command_changes_its_bytes() {
         .chain(fencing_commands())
         .chain([ComputeCommand::TestCall {
             server: SERVER,
-            command: TestCallCommand::Record(test_calls::WORKING_CALL),
+            command: TestCallCommand::Record(crate::compute::servers::test_calls::WORKING_CALL),
         }])
         .chain(
             [
                 BatchCommand::Cancel(BatchId::new([1; 16])),
-                super::updates::update_batch_command("true", 2, vec![SERVER]),
+                super::tasks::updates::update_batch_command("true", 2, vec![SERVER]),
             ]
             .map(ComputeCommand::Batch),
         )

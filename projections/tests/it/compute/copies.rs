@@ -1,5 +1,12 @@
 //! Schedules, their runs, the recovery points that are kept, and the mails about them.
 
+pub(super) mod defaults;
+mod newer;
+mod points;
+pub(super) mod recovery;
+pub(super) mod repositories;
+mod snapshots;
+
 use projections::alerts::{RenderContext, Writer};
 
 use super::*;
@@ -8,11 +15,18 @@ const HOUR: u64 = 3_600;
 
 impl Cluster {
     pub(super) fn last_run(&self, name: &str) -> &Run {
-        self.state().plan(name).unwrap().runs.back().unwrap()
+        self.state()
+            .copies()
+            .plan(name)
+            .unwrap()
+            .runs
+            .back()
+            .unwrap()
     }
 
     pub(super) fn points_on(&self, host: HostId) -> Vec<RecoveryPointId> {
         self.state()
+            .inventory()
             .points()
             .filter(|point| point.place.host == host)
             .map(|point| point.id)
@@ -77,7 +91,7 @@ impl Cluster {
             self.new_mails().is_empty(),
             "the troubles of copies are alerts, which have their own mails"
         );
-        is_judged.then(|| self.state().plan("geo").unwrap().is_slow)
+        is_judged.then(|| self.state().copies().plan("geo").unwrap().is_slow)
     }
 
     /// The mails that the last entry has queued.
@@ -232,11 +246,11 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
         }));
         cluster.world.advance_seconds(minutes * 60);
         assert_eq!(
-            cluster.state().may_be_due(cluster.world.now),
+            cluster.state().tasks().may_be_due(cluster.world.now),
             expected.is_some()
         );
         cluster.finish_runs();
-        let runs = cluster.state().plan("geo").unwrap().runs.iter();
+        let runs = cluster.state().copies().plan("geo").unwrap().runs.iter();
         let actual_runs: Vec<_> = runs
             .map(|run| {
                 (
@@ -254,7 +268,7 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
             cluster.points_on(TWO).len(),
             usize::from(matches!(expected, Some((_, _, None))))
         );
-        assert!(!cluster.state().may_be_due(cluster.world.now));
+        assert!(!cluster.state().tasks().may_be_due(cluster.world.now));
     }
 }
 
@@ -426,6 +440,7 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let times: Vec<_> = cluster
         .state()
+        .inventory()
         .points()
         .map(|point| point.taken_at.to_string()[8..13].to_owned())
         .collect();
@@ -532,6 +547,7 @@ fn a_server_counts_as_failing_from_a_failed_copy_until_a_good_one() {
         assert_eq!(
             cluster
                 .state()
+                .copies()
                 .plan("geo")
                 .unwrap()
                 .failing

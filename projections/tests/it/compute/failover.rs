@@ -1,10 +1,20 @@
 //! Which servers the cluster takes over by itself, and what holds a failover back.
 
+mod blips;
+mod drain;
+mod faults;
+mod lapses;
+mod live;
+mod moves;
+mod readiness;
+mod returns;
+mod shared;
+
 use std::time::Duration;
 
 use FailoverMode::{Automatic, Forced, Manual};
 
-use super::capacity::server_with_memory;
+use super::servers::capacity::server_with_memory;
 use super::*;
 
 impl Cluster {
@@ -12,6 +22,7 @@ impl Cluster {
     pub(super) fn failover_target_of(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
         Some(
             self.state()
+                .failover()
                 .failover_decision(self.server(name), self.world.now)?
                 .map(|at| at.host),
         )
@@ -99,6 +110,7 @@ fn a_server_that_fails_over_uses_the_newest_point_of_any_job() {
     assert_eq!(
         cluster
             .state()
+            .failover()
             .best_recovery(cluster.server("pbx"))
             .unwrap()
             .host,
@@ -301,7 +313,7 @@ fn a_server_whose_forwards_end_with_its_host_gives_up_its_lease() {
         let mut cluster = Cluster::protected(Automatic);
         if is_tied {
             cluster.report_bridges(&[BridgeState::Missing; 3]);
-            cluster.grant(super::routing::forward(
+            cluster.grant(super::networks::routing::forward(
                 cluster.pbx,
                 (5060, 5060),
                 5060,
@@ -311,7 +323,10 @@ fn a_server_whose_forwards_end_with_its_host_gives_up_its_lease() {
             cluster.forward_pbx(Some("switch"));
         }
         cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
-        assert_eq!(cluster.state().has_lease(cluster.server("pbx")), !is_tied);
+        assert_eq!(
+            cluster.state().failover().has_lease(cluster.server("pbx")),
+            !is_tied
+        );
         cluster.silence_host(ONE);
         assert_eq!(
             cluster.failover_target_of("pbx") == Some(Err(FailoverHold::AddressStays)),
@@ -364,7 +379,7 @@ fn a_lease_stays_while_one_target_could_take_the_server_over() {
     cluster.add_second_target(Manual);
     cluster.log_lease_policy(TWO, Some(LeaseAbsence::ShutDown));
     assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), []);
-    assert!(cluster.state().has_lease(cluster.server("pbx")));
+    assert!(cluster.state().failover().has_lease(cluster.server("pbx")));
 }
 
 #[test]
@@ -404,7 +419,7 @@ fn a_change_by_an_older_command_keeps_the_failover_settings() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.grant(ComputeCommand::change_schedule(geo_schedule(3)));
     assert_eq!(
-        cluster.state().plan("geo").unwrap().failover.mode,
+        cluster.state().copies().plan("geo").unwrap().failover.mode,
         Automatic
     );
 }
@@ -416,6 +431,7 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
         let server = cluster.pbx;
         let pool = cluster
             .state()
+            .inventory()
             .replicas(cluster.server("pbx"))
             .next()
             .unwrap()
@@ -432,6 +448,7 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
         assert_ne!(cluster.report(TWO, ran_alone_report.clone()), []);
         let leftovers = cluster
             .state()
+            .inventory()
             .leftovers()
             .filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
         let leftovers = Vec::from_iter(leftovers.map(|(leftover, _)| {

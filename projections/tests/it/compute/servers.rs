@@ -1,5 +1,20 @@
 //! Names, addresses, placement, rights and the licence.
 
+mod additions;
+mod attackers;
+pub(super) mod capacity;
+mod ceph_files;
+mod images;
+mod incoming;
+mod outages;
+mod phones_back;
+mod reachability;
+pub(super) mod test_calls;
+pub(super) mod toll_fraud;
+mod trunks;
+mod undo;
+mod upgrades;
+
 use projections::audit::{Outcome, Record, SettingHistory};
 use projections::cluster::license_file::LicenseFile;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
@@ -190,9 +205,9 @@ fn decoys_are_the_addresses_that_nothing_has_or_had() {
     let gone = cluster.create(new("gone"));
     cluster.complete(ComputeCommand::Delete(gone));
     let hosts = [[10, 1, 0, 101].into()];
-    assert_eq!(cluster.state().decoys(&hosts), []);
+    assert_eq!(cluster.state().networks().decoys(&hosts), []);
     cluster.grant(set_decoys_in_lan());
-    let decoys = cluster.state().decoys(&hosts);
+    let decoys = cluster.state().networks().decoys(&hosts);
     let is_real = |last: &u8| {
         !decoys
             .iter()

@@ -105,6 +105,7 @@ impl Cluster {
 
     fn kept_point_numbers(&self) -> Vec<u8> {
         self.state()
+            .sites()
             .points_from_site(SOURCE_SERVER)
             .map(|point| point.id.get()[0])
             .collect()
@@ -147,7 +148,7 @@ impl Cluster {
     }
 
     pub(super) fn report_site_answer(&mut self, taken_over: &[ServerId]) -> Vec<Event> {
-        let reported = self.state().returned_from("other");
+        let reported = self.state().sites().returned_from("other");
         self.learn(RemoteReport::SiteAnswered {
             site: name(),
             reported,
@@ -258,7 +259,7 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
 
     let mut site = Cluster::as_site(None);
     site.replicate();
-    let own_point = site.state().points().next().unwrap().id;
+    let own_point = site.state().inventory().points().next().unwrap().id;
     let copy = site.copy_of_source(1);
     for stolen in [
         FoundRecoveryPoint {
@@ -346,7 +347,10 @@ fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot()
     site.give_last_snapshot(newer);
     site.learn(status(&[], &[(SOURCE_SERVER, newer)])).unwrap();
     site.work_until(None);
-    assert!(site.state().server(SOURCE_SERVER).is_none() && site.kept_point_numbers().contains(&3));
+    assert!(
+        site.state().inventory().server(SOURCE_SERVER).is_none()
+            && site.kept_point_numbers().contains(&3)
+    );
 }
 
 #[test]
@@ -375,18 +379,19 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
     source.grant(fail_back.clone());
     source.work_until(Some(Step::LastFetch));
     source.report_step_result(step_failure(ProblemCode::Invalid));
-    assert!(!source.server("pbx").is_on && source.state().taken_over_by(pbx).is_some());
+    assert!(!source.server("pbx").is_on && source.state().sites().taken_over_by(pbx).is_some());
 
     source.complete(fail_back);
-    assert!(source.server("pbx").is_on && source.state().taken_over_by(pbx).is_none());
+    assert!(source.server("pbx").is_on && source.state().sites().taken_over_by(pbx).is_none());
     assert!(
         source
             .state()
+            .copies()
             .snapshot_by_label(pbx, "left-behind-1")
             .is_some()
     );
     source.report_site_answer(&[]);
-    assert_eq!(source.state().returned_from("other"), []);
+    assert_eq!(source.state().sites().returned_from("other"), []);
 }
 
 #[test]
@@ -400,7 +405,7 @@ fn a_source_is_removed_with_its_points_only_on_request() {
     .unwrap();
     assert_eq!(
         (
-            site.state().site("other").unwrap().site.pin,
+            site.state().sites().site("other").unwrap().site.pin,
             site.kept_point_numbers()
         ),
         (None, vec![1])
@@ -410,5 +415,5 @@ fn a_source_is_removed_with_its_points_only_on_request() {
         with_points: true,
     })
     .unwrap();
-    assert!(site.state().site("other").is_none() && site.kept_point_numbers().is_empty());
+    assert!(site.state().sites().site("other").is_none() && site.kept_point_numbers().is_empty());
 }

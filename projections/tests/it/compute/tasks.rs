@@ -1,5 +1,10 @@
 //! Steps, epochs, leases, and what becomes of a task whose host is gone.
 
+mod idle;
+mod reconciler;
+mod second_steps;
+pub(super) mod updates;
+
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
@@ -95,7 +100,7 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
     assert_eq!(
         (
             cluster.failure_code(),
-            cluster.state().server_named("other")
+            cluster.state().inventory().server_named("other")
         ),
         (Some(ProblemCode::EnginesUnreachable), None)
     );
@@ -143,7 +148,8 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
         panic!()
     };
     assert!(
-        may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (1, 0)
+        may_start(cluster.state().tasks(), start)
+            && cluster.renewed_and_released_leases(ONE) == (1, 0)
     );
     cluster.grant(ComputeCommand::Change {
         server: cluster.pbx,
@@ -155,7 +161,8 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     });
     cluster.take_over(true);
     assert!(
-        !may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (0, 0)
+        !may_start(cluster.state().tasks(), start)
+            && cluster.renewed_and_released_leases(ONE) == (0, 0)
     );
     let wait_seconds = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
     assert_eq!(
@@ -271,7 +278,10 @@ fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
     cluster.silence_host(THREE);
     cluster.run_due_work();
     assert_eq!(
-        (cluster.failure_code(), cluster.state().leftovers().count()),
+        (
+            cluster.failure_code(),
+            cluster.state().inventory().leftovers().count()
+        ),
         (Some(ProblemCode::HostInactive), 3)
     );
 }
@@ -311,7 +321,10 @@ fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service(
         to: None,
     });
     assert_eq!(
-        cluster.state().host_with_blocking_leftover(&cluster.task()),
+        cluster
+            .state()
+            .inventory()
+            .host_with_blocking_leftover(&cluster.task()),
         Some(ONE)
     );
     cluster.world.advance_seconds(31);
@@ -356,7 +369,7 @@ fn a_start_that_fails_again_is_written_down_once() {
     assert_eq!(cluster.observe("pbx", failed("process 7 ended")).len(), 1);
     assert_eq!(cluster.observe("pbx", failed("process 8 ended")), []);
     assert_eq!(
-        cluster.state().state_of(cluster.server("pbx")),
+        cluster.state().inventory().state_of(cluster.server("pbx")),
         ServerPhase::Failed
     );
     cluster.grant(ComputeCommand::Start(cluster.pbx));
@@ -379,6 +392,7 @@ fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
     assert!(
         cluster
             .state()
+            .inventory()
             .points()
             .any(|point| point.purpose == SnapshotPurpose::Diverged)
     );

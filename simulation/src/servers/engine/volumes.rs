@@ -4,8 +4,8 @@
 use engine_protocol::{Contents, EpochToken, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, RecoveryPoint};
 use log_format::ids::{Epoch, RecoveryPointId, ServerId};
+use projections::copies::Copies;
 use projections::inventory::{Report, Server};
-use projections::model::Compute;
 
 use super::store::Volume;
 use super::{Ceph, Engine, EngineDefect, SHARED, SnapshotKey, problem};
@@ -298,7 +298,7 @@ impl Engine {
     /// The report on the snapshots that the log names in a server's local pool, if any are missing.
     pub(in crate::servers) fn lost_snapshots(
         &self,
-        compute: &Compute,
+        copies: Copies<'_>,
         server: &Server,
     ) -> Option<Report> {
         let pool = &server.place.pool;
@@ -307,12 +307,13 @@ impl Engine {
         }
         let is_lost = |point: &&RecoveryPoint| {
             point.place == server.place
-                && compute.copies().repository_of(point).is_none()
+                && copies.repository_of(point).is_none()
                 && self.disk.snapshot(pool, server.id, point.id).is_err()
         };
         let points = Vec::from_iter(
-            compute
-                .inventory().points_of(server.id)
+            copies
+                .inventory()
+                .points_of(server.id)
                 .iter()
                 .filter(is_lost)
                 .map(|point| point.id),

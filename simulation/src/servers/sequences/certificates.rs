@@ -56,7 +56,8 @@ impl World {
         let mut seen = BTreeSet::new();
         let duplicate = self
             .state(side)
-            .networks().certificates()
+            .networks()
+            .certificates()
             .flat_map(|certificate| certificate.names)
             .find(|name| !seen.insert(*name));
         if let Some(name) = duplicate {

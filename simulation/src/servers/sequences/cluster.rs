@@ -19,7 +19,10 @@ use projections::common::Rejection;
 use projections::failover::plan::lapses::{Lapses, Leader};
 use projections::failover::plan::stalls::{Progress, Stalls};
 use projections::inventory::{Report, Server};
-use projections::model::{Command, CommandBody, Compute, ComputeCommand, Decision, Model, ReadModels, RemoteReport, decide};
+use projections::model::{
+    Command, CommandBody, Compute, ComputeCommand, Decision, Model, ReadModels, RemoteReport,
+    decide,
+};
 use projections::networks::plan::routing::claims;
 
 use crate::host::address_of;
@@ -442,7 +445,8 @@ impl Cluster {
     pub(super) fn is_routed(&self, address: IpAddr) -> bool {
         let Some(routing) = self
             .state()
-            .networks().network_with(address)
+            .networks()
+            .network_with(address)
             .map(|network| self.state().networks().routing_of(network))
         else {
             return true;
@@ -465,7 +469,8 @@ impl Cluster {
         };
         for (host, id) in Vec::from_iter(
             self.state()
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(is_unreported)
                 .map(|server| (server.place.host, server.id)),
         ) {
@@ -491,7 +496,8 @@ impl Cluster {
             };
             let reported_faults = self
                 .state()
-                .inventory().faults_of(host)
+                .inventory()
+                .faults_of(host)
                 .map(|(fault, _)| fault)
                 .filter(|fault| **fault != HostFault::Stalled);
             let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
@@ -500,7 +506,8 @@ impl Cluster {
                 .filter(|fault| !is_uplink(fault));
             let reports = other_faults.filter_map(|fault| {
                 self.state()
-                    .inventory().fault_report(host, fault.clone(), broken.contains(fault))
+                    .inventory()
+                    .fault_report(host, fault.clone(), broken.contains(fault))
             });
             let uplinks = self.state().networks().all().filter_map(|network| {
                 let lacks_carrier = broken.contains(&HostFault::Uplink(network.name.clone()));
@@ -510,7 +517,8 @@ impl Cluster {
                     .get(&host)
                     .and_then(|shell| shell.probe_verdict(&network.name));
                 self.state()
-                    .networks().uplink_report(host, network, Some(lacks_carrier), verdict)
+                    .networks()
+                    .uplink_report(host, network, Some(lacks_carrier), verdict)
             });
             for report in Vec::from_iter(uplinks.chain(reports)) {
                 self.report_from(host, report);
@@ -568,7 +576,8 @@ impl Cluster {
         self.stalls.record_progress(pings.into_iter(), now);
         let due = [
             lapses.due_reports(self.model.compute().failover(), leader),
-            self.stalls.due(self.model.compute().failover(), *since, now),
+            self.stalls
+                .due(self.model.compute().failover(), *since, now),
         ]
         .concat();
         let reports = due

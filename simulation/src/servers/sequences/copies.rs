@@ -38,7 +38,8 @@ impl World {
         let schedules = self
             .source
             .state()
-            .copies().plans()
+            .copies()
+            .plans()
             .map(|plan| &plan.schedule)
             .filter(|schedule| is_suitable(&schedule.destination));
         choice
@@ -151,7 +152,8 @@ impl World {
         let names = self
             .source
             .state()
-            .copies().plans()
+            .copies()
+            .plans()
             .map(|plan| plan.schedule.name.clone());
         for name in
             Vec::from_iter(names.filter(|name| only.as_ref().is_none_or(|only| only == name)))
@@ -325,10 +327,12 @@ impl World {
     fn takeover_candidates(&self) -> Vec<(String, ServerId)> {
         let state = self.site.state();
         let waiting = state
-            .sites().servers_of_source(SOURCE)
+            .sites()
+            .servers_of_source(SOURCE)
             .filter(|(id, _)| state.inventory().server(*id).is_none());
-        let mut newest =
-            Vec::from_iter(waiting.filter_map(|(id, _)| state.sites().points_from_site(id).next_back()));
+        let mut newest = Vec::from_iter(
+            waiting.filter_map(|(id, _)| state.sites().points_from_site(id).next_back()),
+        );
         newest.sort_by_key(|point| {
             (
                 state.failover().spec_at_source(point).name,
@@ -353,7 +357,13 @@ impl World {
         }
         candidates.retain(|(_, id)| messages::is_in_takeover_of_all(self.site.state(), *id));
         candidates.dedup_by_key(|(name, _)| name.clone());
-        let servers_before = Vec::from_iter(self.site.state().inventory().servers().map(|server| server.id));
+        let servers_before = Vec::from_iter(
+            self.site
+                .state()
+                .inventory()
+                .servers()
+                .map(|server| server.id),
+        );
         for (name, id) in candidates {
             if self
                 .take_over_at_site(&format!("--all: {name}"), id, None)
@@ -371,7 +381,8 @@ impl World {
         let oldest = self
             .site
             .state()
-            .sites().points_from_site(id)
+            .sites()
+            .points_from_site(id)
             .next()
             .map(|point| point.id);
         let point = if oldest.is_some() && choice.chance_per_mille(300) {
@@ -400,14 +411,19 @@ impl World {
     }
 
     pub(super) fn fail_back(&mut self, choice: &mut Choice) -> Option<()> {
-        self.site.state().failover().servers_taken_over_from(SOURCE).next()?;
+        self.site
+            .state()
+            .failover()
+            .servers_taken_over_from(SOURCE)
+            .next()?;
         if !self.source.has_leader() {
             self.bring_back_majority(choice);
         }
         self.poll_site();
         let state = self.source.state();
         let taken_over = state
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| state.sites().taken_over_by(server.id).is_some());
         let mut taken_over =
             Vec::from_iter(taken_over.map(|server| (server.profile.name.clone(), server.id)));

@@ -43,7 +43,8 @@ impl World {
     pub(super) fn set_fence(&mut self, choice: &mut Choice) -> Option<()> {
         self.source
             .state()
-            .networks().network("lan")
+            .networks()
+            .network("lan")
             .filter(|lan| self.source.state().networks().is_probed(lan))?;
         let fence = if choice.chance_per_mille(650) {
             NetworkFence::Gateway
@@ -129,7 +130,8 @@ impl World {
     pub(super) fn drop_probes(&mut self, choice: &mut Choice) -> Option<()> {
         self.source
             .state()
-            .networks().network("lan")
+            .networks()
+            .network("lan")
             .filter(|lan| self.source.state().networks().is_probed(lan))?;
         let hosts = if choice.chance_per_mille(400) {
             self.source.members()
@@ -206,7 +208,8 @@ impl World {
     pub(super) fn restart_router(&mut self, choice: &mut Choice) -> Option<()> {
         self.source
             .state()
-            .networks().network("lan")
+            .networks()
+            .network("lan")
             .filter(|lan| self.source.state().networks().is_probed(lan))?;
         let seconds = 2 + choice.prng.below(24);
         self.record_fault(&format!("the router restarts for {seconds} s"));

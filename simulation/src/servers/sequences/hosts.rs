@@ -64,7 +64,8 @@ impl World {
         choice.host(self, |host| {
             self.source
                 .state()
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .any(|server| server.place.host == host)
         })
     }
@@ -235,7 +236,9 @@ impl World {
     }
 
     pub(super) fn undrain(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = choice.host(self, |host| self.source.state().inventory().is_draining(host))?;
+        let host = choice.host(self, |host| {
+            self.source.state().inventory().is_draining(host)
+        })?;
         self.submit_compute(
             Side::Source,
             &format!("host undrain h{host}"),
@@ -251,7 +254,8 @@ impl World {
         let host = choice.host(self, |host| {
             self.source
                 .state()
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .all(|server| server.place.host != host)
         })?;
         self.remove_named_host(host)

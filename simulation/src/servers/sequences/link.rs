@@ -131,7 +131,8 @@ impl World {
             && self
                 .site
                 .state()
-                .sites().site(SOURCE)
+                .sites()
+                .site(SOURCE)
                 .is_some_and(|state| state.site.pin.is_some())
     }
 
@@ -161,7 +162,8 @@ impl World {
             let taken = if self.reaches_site(host) {
                 self.site
                     .state()
-                    .failover().servers_taken_over_from(SOURCE)
+                    .failover()
+                    .servers_taken_over_from(SOURCE)
                     .map(|server| counterpart_id(server.id))
                     .collect()
             } else {
@@ -191,7 +193,9 @@ impl World {
         if !self.source.has_leader() {
             // A new leader has decided on its first runs before the site answers it.
             self.link.poll_times.1 = self.now + POLL_INTERVAL / 2;
-        } else if self.link.poll_times.1 <= self.now && self.source.state().sites().site(SITE).is_some() {
+        } else if self.link.poll_times.1 <= self.now
+            && self.source.state().sites().site(SITE).is_some()
+        {
             self.link.poll_times.1 = self.now + POLL_INTERVAL;
             if self.link.up_since.is_some() {
                 self.report_to_site(None);
@@ -227,7 +231,8 @@ impl World {
         let taken = self
             .site
             .state()
-            .failover().servers_taken_over_from(SOURCE)
+            .failover()
+            .servers_taken_over_from(SOURCE)
             .map(|server| counterpart_id(server.id))
             .collect();
         let taken_over = is_up
@@ -344,7 +349,13 @@ impl World {
         keep: u16,
     ) -> Result<Output, Problem> {
         let missing = || problem(ProblemCode::Missing);
-        if !self.source.state_at(host).sites().returned_from(SITE).is_empty() {
+        if !self
+            .source
+            .state_at(host)
+            .sites()
+            .returned_from(SITE)
+            .is_empty()
+        {
             self.poll_site();
         }
         if self.source.is_following_leader(host) {
@@ -373,7 +384,8 @@ impl World {
         let source_server = self
             .site
             .state()
-            .sites().source_server(copy.server)
+            .sites()
+            .source_server(copy.server)
             .cloned()
             .ok_or_else(missing)?;
         if let Some((point, place)) = source_server
@@ -419,7 +431,8 @@ impl World {
             .map_err(refused)?;
         let state = self.site.state();
         let snapshot = state
-            .inventory().server(server)
+            .inventory()
+            .server(server)
             .and_then(|known| state.inventory().point(server, point, &known.place));
         let Some(data) = snapshot.and_then(|snapshot| self.point_contents(Side::Site, snapshot))
         else {

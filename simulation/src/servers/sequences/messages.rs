@@ -21,13 +21,19 @@ impl World {
         let state = self.source.state();
         let accounts = self.source.model.accounts();
         let servers = state
-            .sites().servers_sent_to(SITE)
+            .sites()
+            .servers_sent_to(SITE)
             .iter()
             .filter(|id| only.is_none_or(|only| only == **id));
         let reports = servers
             .map(|id| state.sites().report_for_sites(accounts, *id))
             .collect();
-        for part in self.site.state().sites().unrecorded_from_source(SOURCE, reports) {
+        for part in self
+            .site
+            .state()
+            .sites()
+            .unrecorded_from_source(SOURCE, reports)
+        {
             drop(
                 self.site
                     .submit_remote_report(RemoteReport::ServersReported {
@@ -42,7 +48,8 @@ impl World {
         let news = self
             .source
             .state()
-            .sites().unrecorded_from_site(SITE, &self.site.state().sites().power_for_source(SOURCE));
+            .sites()
+            .unrecorded_from_site(SITE, &self.site.state().sites().power_for_source(SOURCE));
         if !news.is_empty() {
             drop(self.source.submit_remote_report(RemoteReport::PowerAtSite {
                 site: SITE.to_owned(),

@@ -91,7 +91,8 @@ impl World {
         let state = self.source.state();
         let on_move = random_hook(choice);
         let name = state
-            .networks().all()
+            .networks()
+            .all()
             .find(|network| state.networks().routing_of(network).is_routed)?
             .name
             .clone();
@@ -109,9 +110,16 @@ impl World {
     }
 
     pub(super) fn forward(&mut self, choice: &mut Choice) -> Option<()> {
-        self.source.state().networks().network_with(PUBLIC_ADDRESS)?;
+        self.source
+            .state()
+            .networks()
+            .network_with(PUBLIC_ADDRESS)?;
         let server = choice.server(self, Side::Source, |server| {
-            self.source.state().networks().forwards_of(server.id).is_none()
+            self.source
+                .state()
+                .networks()
+                .forwards_of(server.id)
+                .is_none()
         })?;
         let ports = PortRange::single(5_060 + u16::from(choice.prng.bytes::<1>()[0] % 16));
         let forward = Forward {

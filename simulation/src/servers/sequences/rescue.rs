@@ -33,7 +33,8 @@ impl World {
         let mut wanted = Vec::from_iter(
             self.source
                 .state()
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| self.should_run(server))
                 .map(|server| server.id),
         );
@@ -65,7 +66,13 @@ impl World {
     fn should_run(&self, server: &Server) -> bool {
         let at_source = (Side::Source, server.id);
         let at_site = (Side::Site, counterpart_id(server.id));
-        let desired_power = if self.source.state().sites().taken_over_by(server.id).is_some() {
+        let desired_power = if self
+            .source
+            .state()
+            .sites()
+            .taken_over_by(server.id)
+            .is_some()
+        {
             self.desired_power_of(at_site)
         } else {
             self.desired_power_of(at_source)
@@ -94,7 +101,8 @@ impl World {
         } else if self.source.is_following_leader(server.place.host) {
             self.start_at_source(&server)?;
         } else if let Some((to, point)) = state
-            .failover().best_recovery(&server)
+            .failover()
+            .best_recovery(&server)
             .map(|at| (at.host, at.point.map(|point| point.id)))
         {
             if self
@@ -110,14 +118,16 @@ impl World {
                 && self
                     .site
                     .state()
-                    .sites().servers_of_source(SOURCE)
+                    .sites()
+                    .servers_of_source(SOURCE)
                     .any(|(server_id, _)| server_id == counterpart_id(id));
             if !is_known_at_site {
                 return None;
             }
             self.site
                 .state()
-                .sites().points_from_site(counterpart_id(id))
+                .sites()
+                .points_from_site(counterpart_id(id))
                 .next()?;
             self.take_over_at_site(&server.profile.name, counterpart_id(id), None);
         }
@@ -157,7 +167,8 @@ impl World {
             let point = self
                 .source
                 .state()
-                .inventory().points_of(server.id)
+                .inventory()
+                .points_of(server.id)
                 .iter()
                 .rfind(is_usable)?
                 .id;
@@ -187,7 +198,8 @@ impl World {
         };
         self.source
             .state()
-            .inventory().points_of(id)
+            .inventory()
+            .points_of(id)
             .iter()
             .rfind(is_usable)
             .cloned()

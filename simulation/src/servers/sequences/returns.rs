@@ -86,7 +86,13 @@ impl World {
 
     /// A new member's pool may be mounted without `storage adopt`, which would report its volumes.
     fn adopt_pool(&mut self, host: HostId, is_new_member: bool, choice: &mut Choice) -> Option<()> {
-        let known = Vec::from_iter(self.source.state().inventory().servers().map(|server| server.id));
+        let known = Vec::from_iter(
+            self.source
+                .state()
+                .inventory()
+                .servers()
+                .map(|server| server.id),
+        );
         let engine = self.source.engine(host)?;
         engine.is_unmounted = false;
         if is_new_member {
@@ -129,7 +135,13 @@ impl World {
             .host(self, |_| true)
             .filter(|host| self.source.is_following_leader(*host))?;
         let old = *self.source.views.hosts.get(host)?.addresses.first()?;
-        let may_forward = |server: &_| self.source.state().networks().inside_address(server).is_some();
+        let may_forward = |server: &_| {
+            self.source
+                .state()
+                .networks()
+                .inside_address(server)
+                .is_some()
+        };
         if let Some(server) = choice
             .server(self, Side::Source, may_forward)
             .filter(may_forward)
@@ -190,7 +202,14 @@ impl World {
 
     /// Undeletes a server. If none is deleted, a user first deletes one by mistake.
     pub(super) fn undelete(&mut self, choice: &mut Choice) -> Option<()> {
-        if self.source.state().customers().kept_servers().next().is_none() {
+        if self
+            .source
+            .state()
+            .customers()
+            .kept_servers()
+            .next()
+            .is_none()
+        {
             let server = choice.server(self, Side::Source, |_| true)?;
             self.delete_server((Side::Source, server.id)).ok()?;
             for _ in 0..8 + choice.prng.below(40) {
@@ -205,7 +224,8 @@ impl World {
         let is_taken = self
             .source
             .state()
-            .inventory().server_named(&old_profile.name)
+            .inventory()
+            .server_named(&old_profile.name)
             .is_some();
         let free_name = self.free_name(Side::Source, choice);
         let is_renamed = free_name.is_some() && (is_taken || choice.chance_per_mille(200));
@@ -214,7 +234,8 @@ impl World {
         let point = self
             .source
             .state()
-            .copies().kept_server(id)
+            .copies()
+            .kept_server(id)
             .and_then(|kept| self.source.state().copies().point_of_kept(kept))
             .cloned();
         self.submit_compute(
@@ -263,14 +284,22 @@ impl World {
 
     /// Undoes a customer's removal. If no customer is removed, a user first removes one.
     pub(super) fn undo_customer_removal(&mut self, choice: &mut Choice) -> Option<()> {
-        if self.source.state().customers().kept_customers().next().is_none() {
+        if self
+            .source
+            .state()
+            .customers()
+            .kept_customers()
+            .next()
+            .is_none()
+        {
             self.remove_customer(choice)?;
             self.come_to_rest();
         }
         let mut removed = self
             .source
             .state()
-            .customers().kept_customers()
+            .customers()
+            .kept_customers()
             .filter(|customer| customer.stage == CustomerStage::Removed);
         let customer = removed.next_back()?.clone();
         let name = customer.name;

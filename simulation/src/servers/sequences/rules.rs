@@ -118,7 +118,8 @@ impl World {
                 };
                 if let ComputeEvent::TaskStarted(started) = &*event {
                     self.state(side)
-                        .inventory().task(started.task)
+                        .inventory()
+                        .task(started.task)
                         .cloned()
                         .inspect(|task| self.on_task_started(side, task));
                 } else if let (ComputeEvent::ServerUndeleted(undeleted), Side::Source) =
@@ -127,7 +128,8 @@ impl World {
                     self.note_undeletion(undeleted.subject.id);
                 } else if let ComputeEvent::TaskEnded(ended) = &*event {
                     self.state(side)
-                        .inventory().task(ended.task)
+                        .inventory()
+                        .task(ended.task)
                         .cloned()
                         .inspect(|task| self.on_task_ended(side, task, &ended.ending));
                 }

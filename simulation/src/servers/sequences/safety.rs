@@ -100,9 +100,12 @@ impl World {
     pub(super) fn silence_target(&mut self, choice: &mut Choice) -> Option<()> {
         let state = self.source.state();
         let has_copies = |host| {
-            state
-                .inventory().servers()
-                .any(|server| state.inventory().replicas(server).any(|point| point.place.host == host))
+            state.inventory().servers().any(|server| {
+                state
+                    .inventory()
+                    .replicas(server)
+                    .any(|point| point.place.host == host)
+            })
         };
         let host = choice
             .host(self, has_copies)
@@ -118,7 +121,14 @@ impl World {
     /// The target of a large server is cut off until that server is being sent to another host.
     pub(super) fn replace_target(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
-        let host = self.source.state().inventory().replicas(&server).next()?.place.host;
+        let host = self
+            .source
+            .state()
+            .inventory()
+            .replicas(&server)
+            .next()?
+            .place
+            .host;
         self.source.is_following_leader(host).then_some(())?;
         self.source.site.sizes.insert(server.id, 20_000_000_000);
         self.log_action(&format!("{} grows to 20 GB", server.profile.name));
@@ -134,7 +144,14 @@ impl World {
         };
         self.set_cut(host, true);
         let end = self.now + REPLACED_WITHIN;
-        while self.now < end && !self.source.state().inventory().open_tasks().any(goes_elsewhere) {
+        while self.now < end
+            && !self
+                .source
+                .state()
+                .inventory()
+                .open_tasks()
+                .any(goes_elsewhere)
+        {
             self.advance_one_step();
         }
         self.set_cut(host, false);
@@ -145,7 +162,8 @@ impl World {
         let moves = self
             .source
             .state()
-            .failover().balancing_moves()
+            .failover()
+            .balancing_moves()
             .into_iter()
             .map(|(server, to, _)| (server.id, to));
         for (id, to) in Vec::from_iter(moves) {

@@ -102,8 +102,9 @@ impl World {
             host,
             pool: SHARED.to_owned(),
         };
-        let pool = (self.source.state().inventory().is_shared(&shared) && choice.chance_per_mille(750))
-            .then_some(shared.pool);
+        let pool = (self.source.state().inventory().is_shared(&shared)
+            && choice.chance_per_mille(750))
+        .then_some(shared.pool);
         let host = if choice.chance_per_mille(250) {
             None
         } else {
@@ -173,7 +174,11 @@ impl World {
         let point = choice.point(self, side, |point| {
             self.state(side).inventory().server(point.server).is_none()
         })?;
-        let is_taken = self.state(side).inventory().server_named(&point.profile.name).is_some();
+        let is_taken = self
+            .state(side)
+            .inventory()
+            .server_named(&point.profile.name)
+            .is_some();
         let name = self.free_name(side, choice).map(|free| {
             if is_taken {
                 free
@@ -210,7 +215,8 @@ impl World {
         self.record_and_check_copy(server, (side, point.server), &point.profile, with_trunks);
         let is_found = self
             .state(side)
-            .copies().facts(point)
+            .copies()
+            .facts(point)
             .is_none_or(|facts| facts.is_found);
         self.note_inherited_grants(
             server,
@@ -580,7 +586,8 @@ impl World {
         let servers = self
             .source
             .state()
-            .inventory().servers()
+            .inventory()
+            .servers()
             .map(|server| server.id)
             .collect();
         let words = Sealed {
@@ -610,7 +617,8 @@ impl World {
             let host = self
                 .source
                 .state()
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .find(|task| task.may_have_updated())?
                 .at
                 .host;
@@ -799,7 +807,14 @@ impl World {
     }
 
     pub(super) fn cancel(&mut self, choice: &mut Choice) -> Option<()> {
-        if self.source.state().inventory().open_tasks().next().is_none() {
+        if self
+            .source
+            .state()
+            .inventory()
+            .open_tasks()
+            .next()
+            .is_none()
+        {
             self.move_server(choice);
             for _ in 0..choice.prng.below(24) {
                 self.advance_one_step();

@@ -65,10 +65,17 @@ impl World {
         } else {
             choice.host(self, |_| true)?
         };
-        let pools = state.inventory().host(host)?.capabilities.pools.iter().filter(|pool| {
-            pool.name != server.place.pool
-                && Some(pool.kind.snapshot_store(server.profile.engine)) == state.inventory().store_of(&server)
-        });
+        let pools = state
+            .inventory()
+            .host(host)?
+            .capabilities
+            .pools
+            .iter()
+            .filter(|pool| {
+                pool.name != server.place.pool
+                    && Some(pool.kind.snapshot_store(server.profile.engine))
+                        == state.inventory().store_of(&server)
+            });
         let pool = choice.pick_by_key(pools.map(|pool| pool.name.clone()), String::clone)?;
         let line = format!(
             "server move {} --to h{host} --pool {pool}",
@@ -97,7 +104,13 @@ impl World {
             Self::take_over,
         ];
         choice.prng.pick(&begin)?(self, choice)?;
-        let task = self.source.state().inventory().open_tasks().next_back()?.clone();
+        let task = self
+            .source
+            .state()
+            .inventory()
+            .open_tasks()
+            .next_back()?
+            .clone();
         for _ in 0..choice.prng.below(3 * task.steps().len() as u64 + 3) {
             self.advance_one_step();
         }

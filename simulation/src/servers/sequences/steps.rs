@@ -414,10 +414,12 @@ impl Choice {
         side: Side,
         suits: impl Fn(&Server) -> bool,
     ) -> Option<Server> {
-        let is_any = self.chance_per_mille(200) || !world.state(side).inventory().servers().any(&suits);
+        let is_any =
+            self.chance_per_mille(200) || !world.state(side).inventory().servers().any(&suits);
         let all = world
             .state(side)
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| is_any || suits(server));
         self.pick_by_key(all, |server| server.profile.name.clone())
             .cloned()
@@ -435,17 +437,20 @@ impl Choice {
         side: Side,
         suits: impl Fn(&RecoveryPoint) -> bool,
     ) -> Option<RecoveryPoint> {
-        let is_any = self.chance_per_mille(200) || !world.state(side).inventory().points().any(&suits);
+        let is_any =
+            self.chance_per_mille(200) || !world.state(side).inventory().points().any(&suits);
         let all = world
             .state(side)
-            .inventory().points()
+            .inventory()
+            .points()
             .filter(|point| is_any || suits(point));
         let example = self.pick_by_key(all, |point| {
             (point.profile.name.clone(), point.purpose.name())
         })?;
         let mut same_purpose = world
             .state(side)
-            .inventory().points_of(example.server)
+            .inventory()
+            .points_of(example.server)
             .iter()
             .filter(|point| point.purpose == example.purpose);
         if self.chance_per_mille(700) {

@@ -240,7 +240,8 @@ impl World {
             let state = self.source.state();
             let clock = self.source.clock().before(AFTERMATH);
             let is_awaited = state
-                .inventory().engine_hosts()
+                .inventory()
+                .engine_hosts()
                 .any(|host| Some(clock) < state.inventory().cold_start_wait_until(host));
             if self.last_entry_at.max(began) + QUIET_PERIOD <= self.now
                 && self.last_fault_at + AFTERMATH <= self.now

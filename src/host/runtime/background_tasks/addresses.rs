@@ -82,7 +82,8 @@ impl AddressReporter {
             self.host
                 .views()
                 .compute
-                .networks().all()
+                .networks()
+                .all()
                 .map(|network| network.gateway),
         );
         Ok(untunnelled

@@ -142,7 +142,8 @@ impl Lookup {
         let views = self.host.views();
         let chosen = views
             .compute
-            .customers().customer_lists()
+            .customers()
+            .customer_lists()
             .map(|(_, lists)| &lists.geo)
             .filter(|geo| geo.is_on);
         chosen

@@ -42,7 +42,9 @@ impl EarlierChoices {
         let is_leader = self.host.is_leader();
         let views = self.host.views();
         // A cluster's first defaults may leave nothing to find.
-        is_leader && views.compute.copies().defaults().is_some() && views.compute.copies().lacks_earlier_choices()
+        is_leader
+            && views.compute.copies().defaults().is_some()
+            && views.compute.copies().lacks_earlier_choices()
     }
 
     async fn submit_choices(&self) -> anyhow::Result<()> {

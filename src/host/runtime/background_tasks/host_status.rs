@@ -9,8 +9,8 @@ use std::time::Duration;
 use actuators::geo::Geo;
 use api::SessionSources;
 use node::Input;
-use projections::cluster::host_status::{GeoStatus, HostStatus};
 use projections::cluster::host_status;
+use projections::cluster::host_status::{GeoStatus, HostStatus};
 
 use super::geoip;
 use crate::exemptions::networks;

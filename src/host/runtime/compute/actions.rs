@@ -130,7 +130,12 @@ fn adapt_to_cluster_level(engines: &EngineHost, mut report: Report) -> Report {
         result: result @ Ok(Output::Reached),
         ..
     } = &mut report
-        && !engines.host.views().compute.inventory().all_hosts_know_phone_route()
+        && !engines
+            .host
+            .views()
+            .compute
+            .inventory()
+            .all_hosts_know_phone_route()
     {
         *result = Ok(Output::TestBooted(true));
     }
@@ -149,7 +154,8 @@ async fn add_measured_size(engines: &EngineHost, mut report: Report) -> Report {
         let size_request = {
             let compute = &engines.host.views().compute;
             compute
-                .inventory().task(*task)
+                .inventory()
+                .task(*task)
                 .filter(|task| task.step() == Some(*step))
                 .and_then(|task| compute.customers().measurement_for(task))
         };
@@ -214,7 +220,10 @@ fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls 
             .addresses()
             .map(|address| address.address)
             .collect();
-        (addresses, compute.inventory().required_check(server).is_some())
+        (
+            addresses,
+            compute.inventory().required_check(server).is_some(),
+        )
     };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
     match (summary.calls, summary.served) {
@@ -264,7 +273,8 @@ async fn add_secrets(
         .host
         .views()
         .compute
-        .inventory().task(*task)
+        .inventory()
+        .task(*task)
         .and_then(|task| task.setup.clone());
     if let Some(sealed) = sealed_setup {
         let unreadable = |_| {
@@ -333,7 +343,12 @@ async fn send_engine_request(
             host: engines.local_host_id(),
             pool: pool.clone(),
         };
-        let is_shared = engines.host.views().compute.inventory().is_shared(&pool_ref);
+        let is_shared = engines
+            .host
+            .views()
+            .compute
+            .inventory()
+            .is_shared(&pool_ref);
         let pool = if is_shared {
             image_pool(pool, epoch_token.server)
         } else {
@@ -420,7 +435,8 @@ async fn check_for_lost_snapshots(
     let is_local = {
         let compute = &engines.host.views().compute;
         compute
-            .inventory().server(server)
+            .inventory()
+            .server(server)
             .is_some_and(|server| !compute.inventory().is_shared(&server.place))
     };
     if is_local && engines.host.leader().is_some() {

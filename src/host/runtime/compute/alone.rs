@@ -1,6 +1,6 @@
-//! The shell of [`projections::plan::alone`]. It updates the engine service's list of servers that
-//! may start without the cluster, and reports the servers that an administrator has started from
-//! that list.
+//! The shell of [`projections::failover::plan::alone`]. It updates the engine service's list of
+//! servers that may start without the cluster, and reports the servers that an administrator has
+//! started from that list.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -146,14 +146,13 @@ impl AloneTask {
         if self.borrowed.is_empty() || self.engines.host.leader().is_none() {
             return Ok(());
         }
-        let reports =
-            {
-                let compute = &self.engines.host.views().compute;
-                let local_host = self.engines.local_host_id();
-                Vec::from_iter(self.borrowed.iter().filter_map(|startable| {
-                    alone::ran_alone_report(compute.failover(), local_host, startable)
-                }))
-            };
+        let reports = {
+            let compute = &self.engines.host.views().compute;
+            let local_host = self.engines.local_host_id();
+            Vec::from_iter(self.borrowed.iter().filter_map(|startable| {
+                alone::ran_alone_report(compute.failover(), local_host, startable)
+            }))
+        };
         join_all(
             reports
                 .into_iter()

@@ -102,7 +102,8 @@ impl BackgroundTask for CapabilityReportTask {
                 .host
                 .views()
                 .compute
-                .inventory().host(self.engines.local_host_id())
+                .inventory()
+                .host(self.engines.local_host_id())
                 .is_some()
         {
             let reported = self.engines.report_capabilities(None).await;
@@ -133,7 +134,8 @@ impl BackgroundTask for LeaseTask {
         let problem = self.0.reconcile(|reconciler, context, _| {
             let has_servers = context
                 .failover
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .any(|server| server.place.host == local_host);
             if !has_servers {
                 return None;
@@ -174,7 +176,10 @@ impl BackgroundTask for ScheduleTask {
             {
                 return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(second / 2));
             }
-            (compute.inventory().revision(), compute.tasks().may_be_due(now.wall))
+            (
+                compute.inventory().revision(),
+                compute.tasks().may_be_due(now.wall),
+            )
         };
         self.last_poll = (revision, now.monotonic);
         if !may_be_due {

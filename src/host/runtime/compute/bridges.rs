@@ -8,7 +8,6 @@ use std::time::Duration;
 use engines::{Interface, Uplink, inspect_bridge};
 use log_format::event::{BridgeState, ServerNetwork};
 use projections::inventory::Report;
-use projections::model::Compute;
 
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
@@ -39,7 +38,14 @@ impl EngineHost {
     /// Checks this host's bridges and their uplinks, and reports what the log does not have yet.
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
         let mut networks_with_uplink = self.networks_with_uplink.lock().await;
-        let networks: Vec<ServerNetwork> = self.host.views().compute.networks().all().cloned().collect();
+        let networks: Vec<ServerNetwork> = self
+            .host
+            .views()
+            .compute
+            .networks()
+            .all()
+            .cloned()
+            .collect();
         let is_witness = self.host.views().hosts.is_witness(self.local_host_id());
         if networks.is_empty() || is_witness || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
@@ -59,7 +65,10 @@ impl EngineHost {
         {
             let compute = &self.host.views().compute;
             unreported.retain(|(network, state)| {
-                compute.networks().bridge_state(network, self.local_host_id()) != Some(*state)
+                compute
+                    .networks()
+                    .bridge_state(network, self.local_host_id())
+                    != Some(*state)
                     || compute.networks().is_cluster_internal(network).is_none()
             });
         }

@@ -15,20 +15,41 @@ impl EngineHost {
         network: &str,
         mut addresses: Vec<IpAddr>,
     ) -> Result<Vec<(IpAddr, Mac)>, Problem> {
-        let network = self.host.views().compute.networks().network(network).cloned();
+        let network = self
+            .host
+            .views()
+            .compute
+            .networks()
+            .network(network)
+            .cloned();
         let network = network
             .ok_or_else(|| Problem::new(ProblemCode::Missing, "there is no such network"))?;
         addresses.retain(|address| network.range.contains(address));
         let mut answers = self.probe(&network, addresses).await?;
-        answers.retain(|(_, mac)| !self.host.views().compute.networks().is_mac_of_a_server(*mac));
+        answers.retain(|(_, mac)| {
+            !self
+                .host
+                .views()
+                .compute
+                .networks()
+                .is_mac_of_a_server(*mac)
+        });
         if !answers.is_empty() {
             // A proxy may delay each answer, on Linux by up to 0.8 s. The rate limit for ARP makes
             // a probe of the four control addresses last longer than that.
-            let control_addresses = self.host.views().compute.networks().control_addresses(&network);
+            let control_addresses = self
+                .host
+                .views()
+                .compute
+                .networks()
+                .control_addresses(&network);
             let control_answers = self.probe(&network, control_addresses).await?;
             let compute = &self.host.views().compute;
-            answers
-                .retain(|answer| !compute.networks().is_answer_of_proxy(&network, *answer, &control_answers));
+            answers.retain(|answer| {
+                !compute
+                    .networks()
+                    .is_answer_of_proxy(&network, *answer, &control_answers)
+            });
         }
         Ok(answers)
     }

@@ -31,7 +31,6 @@ use projections::inventory::Report;
 use projections::model::{CommandBody, ComputeCommand};
 use projections::networks::ProbeVerdict;
 use projections::tasks::plan::reconciler::Reconciler;
-use projections::tasks::plan::servers;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::{Semaphore, watch};
@@ -220,7 +219,8 @@ impl EngineHost {
             self.host
                 .views()
                 .compute
-                .networks().all()
+                .networks()
+                .all()
                 .map(|network| network.gateway),
         );
         let Ok(EngineResponse::Capacity(capacity)) =
@@ -232,7 +232,8 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .inventory().is_capacity_unrecorded(self.local_host_id(), &capacity);
+            .inventory()
+            .is_capacity_unrecorded(self.local_host_id(), &capacity);
         if has_changed {
             self.submit_report(Report::Capacity(capacity)).await
         } else {
@@ -245,7 +246,7 @@ impl EngineHost {
         capabilities: Option<HostCapabilities>,
     ) -> Result<(), String> {
         let lease_seconds = self.wanted_lease_seconds();
-        if self.host.views().compute.tasks().has_capabilities(
+        if self.host.views().compute.inventory().has_capabilities(
             self.local_host_id(),
             capabilities.as_ref(),
             lease_seconds,
@@ -255,7 +256,12 @@ impl EngineHost {
         // Start the leases first: once this report is in the log, other hosts rely on them.
         if capabilities.is_some()
             && lease_seconds > 0
-            && !self.host.views().compute.inventory().has_leases(self.local_host_id())
+            && !self
+                .host
+                .views()
+                .compute
+                .inventory()
+                .has_leases(self.local_host_id())
         {
             let since = since_boot();
             let renewal =
@@ -291,7 +297,10 @@ impl EngineHost {
     /// The client for the heavy steps of a task.
     pub(super) fn client_with_priority_of(&self, task: TaskId) -> Client {
         self.client
-            .with_priority(projections::tasks::plan::transfers::priority_of(&self.host.views().compute, task))
+            .with_priority(projections::tasks::plan::transfers::priority_of(
+                self.host.views().compute.tasks(),
+                task,
+            ))
     }
 
     pub(super) async fn send_snapshot(
@@ -364,7 +373,7 @@ impl EngineHost {
                     .await?;
                 let views = host.views();
                 let expected = projections::tasks::plan::transfers::expected_transfer(
-                    &views.compute,
+                    views.compute.tasks(),
                     from,
                     offered.task,
                     offered.epoch_token.server,
@@ -375,7 +384,10 @@ impl EngineHost {
                     expected_base: offered.expected_base,
                     ..expected
                 });
-                let priority = projections::tasks::plan::transfers::priority_of(&views.compute, offered.task);
+                let priority = projections::tasks::plan::transfers::priority_of(
+                    views.compute.tasks(),
+                    offered.task,
+                );
                 let is_expected =
                     offered.to_host == host.identity.host && expected == Some(offered);
                 let refused = || {

@@ -14,7 +14,6 @@ use log_format::event::{Filtered, PacketsFiltered, PublicAddressesFound};
 use log_format::ids::ServerId;
 use projections::cluster::HostState;
 use projections::inventory::Report;
-use projections::model::Compute;
 use projections::networks::plan::guard::guard;
 use projections::servers::plan::isolation::{ClusterPorts, isolation};
 
@@ -45,7 +44,10 @@ impl BackgroundTask for IsolationTask {
             let compute = &host.views().compute;
             (
                 compute.inventory().revision(),
-                compute.inventory().capabilities_of(host.identity.host).is_ok(),
+                compute
+                    .inventory()
+                    .capabilities_of(host.identity.host)
+                    .is_ok(),
             )
         };
         let now = host.clocks.now().monotonic;
@@ -58,7 +60,13 @@ impl BackgroundTask for IsolationTask {
             }
             self.last_answer = Some((revision, now));
         }
-        if self.next_listing <= now || host.views().compute.networks().is_unguarded(host.identity.host) {
+        if self.next_listing <= now
+            || host
+                .views()
+                .compute
+                .networks()
+                .is_unguarded(host.identity.host)
+        {
             self.next_listing = now + POLL_INTERVAL;
             if let Err(problem) = self.report_public_addresses(has_service).await {
                 let problem = format!("guests of other hosts may reach this one: {problem}");
@@ -82,7 +90,11 @@ impl IsolationTask {
     async fn isolate_and_report(&mut self) -> Result<(), String> {
         let isolation = self.wanted_isolation();
         let host = Arc::clone(&self.engines.host);
-        let is_unguarded = host.views().compute.networks().is_unguarded(host.identity.host);
+        let is_unguarded = host
+            .views()
+            .compute
+            .networks()
+            .is_unguarded(host.identity.host);
         let guard = if is_unguarded {
             Guard::default()
         } else {
@@ -126,13 +138,18 @@ impl IsolationTask {
                 .into_iter()
                 .take(PublicAddressesFound::MAX),
         );
-        let is_recorded = host.views().compute.networks().public_addresses(host.identity.host)
+        let is_recorded = host
+            .views()
+            .compute
+            .networks()
+            .public_addresses(host.identity.host)
             == Some(public_addresses.as_slice());
         let is_service_list_awaited = has_service
             && host
                 .views()
                 .compute
-                .networks().awaits_services_in_use(host.identity.host);
+                .networks()
+                .awaits_services_in_use(host.identity.host);
         let in_use = if is_service_list_awaited {
             self.services_in_use().await?
         } else {
@@ -196,7 +213,8 @@ impl IsolationTask {
         let mut dropped = BTreeSet::new();
         for report in reports {
             let foreign = compute
-                .inventory().server(report.server)
+                .inventory()
+                .server(report.server)
                 .filter(|server| server.place.host != host.identity.host);
             let Some(server) = foreign else { continue };
             for packet in report.packets.iter().copied() {
@@ -250,7 +268,8 @@ impl IsolationTask {
         let now = self.engines.host.clocks.now().wall;
         let compute = &host.views().compute;
         let local_servers = compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.place.host == host.identity.host);
         let packets_of = |server: ServerId| {
             let reports = guard_reports
@@ -262,7 +281,11 @@ impl IsolationTask {
         };
         local_servers
             .map(|server| (server.id, packets_of(server.id)))
-            .filter(|(server, packets)| compute.networks().is_filter_report_unrecorded(*server, packets, now))
+            .filter(|(server, packets)| {
+                compute
+                    .networks()
+                    .is_filter_report_unrecorded(*server, packets, now)
+            })
             .take(projections::networks::Networks::MAX_FILTER_REPORTS)
             .collect()
     }

@@ -30,11 +30,16 @@ impl EngineHost {
     pub(crate) async fn prepare_for_stop(&self) {
         let has_leased_servers = self.reconcile(|reconciler, context, _| {
             reconciler.stop();
-            let is_known = context.failover.inventory().host(self.local_host_id()).is_some();
+            let is_known = context
+                .failover
+                .inventory()
+                .host(self.local_host_id())
+                .is_some();
             is_known
                 && context
                     .failover
-                    .inventory().servers()
+                    .inventory()
+                    .servers()
                     .any(|server| context.failover.is_leased(server))
         });
         if !has_leased_servers {
@@ -43,7 +48,8 @@ impl EngineHost {
         let has_leases = self.reconcile(|_, context, _| {
             let mut local_servers = context
                 .failover
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| server.place.host == self.local_host_id());
             local_servers.any(|server| server.is_on && context.failover.is_leased(server))
         });
@@ -73,7 +79,8 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .inventory().leases_of(self.local_host_id())
+            .inventory()
+            .leases_of(self.local_host_id())
             .policy;
         let is_granted = self.reconcile(|reconciler, _, _| reconciler.leases.has_long_lease());
         match policy.absence {
@@ -133,7 +140,8 @@ impl EngineHost {
                 .host
                 .views()
                 .compute
-                .copies().awaits_last_copies(self.local_host_id())
+                .copies()
+                .awaits_last_copies(self.local_host_id())
             {
                 return true;
             }

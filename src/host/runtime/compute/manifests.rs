@@ -60,7 +60,8 @@ impl ManifestTask {
         };
         for point in manifests
             .servers
-            .copies().points_in_pools()
+            .copies()
+            .points_in_pools()
             .filter(|point| point.place.host == host)
         {
             unsent.extend(
@@ -101,7 +102,10 @@ impl BackgroundTask for ManifestTask {
             let compute = &host.views().compute;
             // Another alert reports an engine service that does not answer.
             if self.revision == Some(compute.inventory().revision())
-                || compute.inventory().capabilities_of(host.identity.host).is_err()
+                || compute
+                    .inventory()
+                    .capabilities_of(host.identity.host)
+                    .is_err()
             {
                 return BackgroundTaskOutcome::ok(next);
             }

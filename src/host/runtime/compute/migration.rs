@@ -152,7 +152,8 @@ impl EngineHost {
         let views = self.host.views();
         let mut moves = views
             .compute
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .filter(|task| task.step() == Some(Step::Migrate) && task.host() == to);
         let is_in_log = moves.any(|task| {
             task.server().map(|server| EpochToken {

@@ -36,7 +36,8 @@ impl BackgroundTask for LostSnapshotCheckTask {
             let views = self.0.host.views();
             views
                 .compute
-                .copies().points_in_pools()
+                .copies()
+                .points_in_pools()
                 .filter(|point| point.place.host == local_host)
                 .map(|point| point.server)
                 .collect()
@@ -87,7 +88,8 @@ impl BackgroundTask for SnapshotSizeTask {
             let is_due = self.completed_revision != Some(compute.inventory().revision());
             let next = if is_due {
                 compute
-                    .copies().unmeasured_points(self.engines.local_host_id())
+                    .copies()
+                    .unmeasured_points(self.engines.local_host_id())
                     .find(|point| !self.attempted_at.contains_key(&point.id))
             } else {
                 None
@@ -133,7 +135,8 @@ impl EngineHost {
         {
             let compute = &self.host.views().compute;
             let local_points = compute
-                .inventory().points_of(server)
+                .inventory()
+                .points_of(server)
                 .iter()
                 .filter(|point| point.place.host == self.local_host_id())
                 .filter(|point| compute.copies().repository_of(point).is_none());

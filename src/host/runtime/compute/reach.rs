@@ -40,7 +40,8 @@ impl EngineHost {
         let compute = &self.host.views().compute;
         let task = compute.inventory().task(task)?;
         let server = compute
-            .inventory().server(task.server()?)
+            .inventory()
+            .server(task.server()?)
             .filter(|server| server.is_on)?;
         let answered_unknown_sources = task.output_of(Step::CheckService) == Some(&Output::Reached);
         let is_moved_by_hook = compute.failover().is_moved_by_hook(server);
@@ -56,7 +57,11 @@ impl EngineHost {
                 .addresses()
                 .map(|address| address.address)
                 .collect(),
-            check: health_probe_of(compute.servers(), server, compute.inventory().required_check(server)?)?,
+            check: health_probe_of(
+                compute.servers(),
+                server,
+                compute.inventory().required_check(server)?,
+            )?,
             gateway: gateway_probe(compute.servers(), server),
             is_live: task.is_live(),
             arrival: Arrival::new(answered_unknown_sources, limit, is_moved_by_hook),
@@ -161,7 +166,8 @@ impl EngineHost {
         reached.retain(|id| {
             views
                 .compute
-                .inventory().task(*id)
+                .inventory()
+                .task(*id)
                 .is_some_and(|task| task.end.is_none())
         });
         if reply == HealthCheckResult::Answered {
@@ -186,7 +192,8 @@ impl EngineHost {
             let views = self.host.views();
             views
                 .compute
-                .inventory().task(task)
+                .inventory()
+                .task(task)
                 .and_then(|task| task.result_of(Step::RunCommand))
                 .map(|done| done.at)
         };

@@ -1,5 +1,5 @@
-//! The shell of [`projections::plan::reconciler`], which decides what this host does with its
-//! servers and when it renews their leases. This task only carries that out.
+//! The shell of [`projections::tasks::plan::reconciler`], which decides what this host does with
+//! its servers and when it renews their leases. This task only carries that out.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -63,7 +63,8 @@ impl EngineHost {
                 cluster: self.host.identity.cluster,
             };
             compute
-                .inventory().task(task)
+                .inventory()
+                .task(task)
                 .and_then(|task| remote_step(manifests, task))
         };
         match step.ok_or_else(|| {

@@ -80,7 +80,8 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .copies().repository(dataset)
+            .copies()
+            .repository(dataset)
             .map(|state| state.repository.clone());
         let no_repository = || {
             Problem::new(
@@ -180,12 +181,13 @@ impl EngineHost {
         let in_log: BTreeSet<_> = {
             let compute = &self.host.views().compute;
             let in_repository = compute
-                .inventory().points()
+                .inventory()
+                .points()
                 .filter(|point| compute.copies().repository_of(point) == Some(&dataset));
             in_repository.map(|point| point.id).collect()
         };
         let found = {
-let views = self.host.views();
+            let views = self.host.views();
             let manifests = Manifests {
                 servers: views.compute.servers(),
                 cluster: self.host.identity.cluster,

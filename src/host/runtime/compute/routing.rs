@@ -83,7 +83,8 @@ impl RoutingTask {
             .as_ref()
             .filter(|(last, at)| last.is_empty() || now.monotonic < *at + self.poll_interval());
         // Stores the current revision. Nothing is due if it is unchanged and the answer is recent.
-        if std::mem::replace(&mut self.revision, views.compute.inventory().revision()) == self.revision
+        if std::mem::replace(&mut self.revision, views.compute.inventory().revision())
+            == self.revision
             && recent_answer.is_some()
         {
             return None;
@@ -130,15 +131,17 @@ impl RoutingTask {
         silent: &[HostId],
         now: Duration,
     ) -> Vec<HostId> {
-        let responsive_peers = silent
-            .iter()
-            .filter(|peer| !compute.inventory().is_away(**peer) && compute.inventory().capabilities_of(**peer).is_ok());
+        let responsive_peers = silent.iter().filter(|peer| {
+            !compute.inventory().is_away(**peer)
+                && compute.inventory().capabilities_of(**peer).is_ok()
+        });
         self.silent_since = responsive_peers
             .map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now)))
             .collect();
         let is_recorded = |peer| {
             compute
-                .inventory().fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer))
+                .inventory()
+                .fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer))
                 .is_some()
         };
         let lasting = self

@@ -164,13 +164,15 @@ impl EngineHost {
             let backup_profile = || {
                 views
                     .compute
-                    .inventory().points_of(server_id)
+                    .inventory()
+                    .points_of(server_id)
                     .first()
                     .map(|point| &point.profile)
             };
             let profile = views
                 .compute
-                .inventory().server(server_id)
+                .inventory()
+                .server(server_id)
                 .map(|server| &server.profile)
                 .or_else(backup_profile);
             profile

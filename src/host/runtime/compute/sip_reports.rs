@@ -41,7 +41,8 @@ impl SipReportTask {
         let views = self.engines.host.views();
         views
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .any(|server| server.place.host == self.engines.local_host_id())
     }
 

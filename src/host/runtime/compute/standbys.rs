@@ -70,7 +70,8 @@ impl EngineHost {
         let standbys = {
             let compute = &self.host.views().compute;
             let points = compute
-                .inventory().server(id)
+                .inventory()
+                .server(id)
                 .into_iter()
                 .flat_map(|server| compute.inventory().replicas(server));
             BTreeSet::from_iter(points.map(|point| point.place.host))

@@ -42,12 +42,14 @@ impl StateBackupTask {
         let now = host.clocks.now().wall;
         let is_ready = |name: &str| {
             compute
-                .copies().dataset(name)
+                .copies()
+                .dataset(name)
                 .is_some_and(|dataset| dataset.place.host == host.identity.host)
                 && !compute.copies().is_repository_busy(name)
         };
         let due = compute
-            .copies().repositories()
+            .copies()
+            .repositories()
             .filter(|(name, repository)| repository.state_overdue(now).is_some() && is_ready(name));
         due.map(|(name, _)| name.clone()).collect()
     }
@@ -64,10 +66,16 @@ impl StateBackupTask {
             let views = host.views();
             let repositories = views
                 .compute
-                .copies().repositories()
+                .copies()
+                .repositories()
                 .map(|(_, repository)| repository.repository.secrets.key);
-            let other_keys =
-                repositories.chain(views.compute.networks().acme().map(|account| account.key.key));
+            let other_keys = repositories.chain(
+                views
+                    .compute
+                    .networks()
+                    .acme()
+                    .map(|account| account.key.key),
+            );
             let url_keys =
                 projections::protection::keys_of_urls(views.settings.current(), &views.feeds);
             &(&views.accounts.secret_keys() | &views.mail.secret_keys())
@@ -91,7 +99,8 @@ impl StateBackupTask {
             .host
             .views()
             .compute
-            .copies().repository(dataset)
+            .copies()
+            .repository(dataset)
             .is_some_and(|repository| repository.keeps_all());
         let store = if keeps_all {
             RepositorySession::AppendState
@@ -134,7 +143,8 @@ impl StateBackupTask {
             .host
             .views()
             .compute
-            .copies().repository(dataset)?
+            .copies()
+            .repository(dataset)?
             .tidied_at
     }
 

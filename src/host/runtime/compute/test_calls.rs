@@ -40,10 +40,16 @@ impl EngineHost {
         let (name, nic) = {
             let compute = &self.host.views().compute;
             let server = compute
-                .inventory().server(id)
+                .inventory()
+                .server(id)
                 .filter(|server| server.place.host == self.local_host_id());
             server
-                .and_then(|server| Some((server.profile.name.clone(), nic_of(compute.servers(), server)?)))
+                .and_then(|server| {
+                    Some((
+                        server.profile.name.clone(),
+                        nic_of(compute.servers(), server)?,
+                    ))
+                })
                 .ok_or_else(|| {
                     Problem::new(
                         ProblemCode::Invalid,
@@ -57,7 +63,8 @@ impl EngineHost {
                 .host
                 .views()
                 .compute
-                .servers().judged_by_forwards(id, calls::rate_test_call(call))),
+                .servers()
+                .judged_by_forwards(id, calls::rate_test_call(call))),
             Ok(Err(problem)) if problem.code == ProblemCode::Missing => Err(Problem::new(
                 ProblemCode::Missing,
                 no_test_account_text(&name),
@@ -74,7 +81,8 @@ impl EngineHost {
         let (port, setting) = {
             let compute = &self.host.views().compute;
             let server = compute
-                .inventory().server(id)
+                .inventory()
+                .server(id)
                 .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
             if let Some(reason) = compute.servers().why_no_test_call(server) {
                 return Err(Problem::new(ProblemCode::Invalid, reason));
@@ -114,7 +122,8 @@ impl EngineHost {
         let update = {
             let compute = &self.host.views().compute;
             compute
-                .inventory().task(task)
+                .inventory()
+                .task(task)
                 .and_then(|task| Some((task.server()?, compute.servers().call_must_work(task))))
         };
         if let Some((server, must_work)) = update {
@@ -173,7 +182,8 @@ impl EngineHost {
         let server = {
             let compute = &self.host.views().compute;
             compute
-                .inventory().task(task)
+                .inventory()
+                .task(task)
                 .filter(|task| compute.servers().may_call_copy(task))
                 .and_then(Task::server)
         };
@@ -183,7 +193,13 @@ impl EngineHost {
     }
 
     pub(super) async fn report_call_to_copy(&self, task: TaskId, call: TestCall) {
-        let server = self.host.views().compute.inventory().task(task).and_then(Task::server);
+        let server = self
+            .host
+            .views()
+            .compute
+            .inventory()
+            .task(task)
+            .and_then(Task::server);
         if let Some(server) = server {
             let occasion = TestCallOccasion::RestoreTest;
             let call = calls::rate_test_call(call);
@@ -228,17 +244,20 @@ impl BackgroundTask for TestCallTask {
         {
             let compute = &engines.host.views().compute;
             for server in compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| server.place.host == engines.local_host_id())
             {
-                let Some((occasion, task)) = compute.servers().due_test_call(server, now.wall) else {
+                let Some((occasion, task)) = compute.servers().due_test_call(server, now.wall)
+                else {
                     continue;
                 };
                 if calls.len() < MAX_CONCURRENT_CALLS
                     && !self.last_called_at.contains_key(&(server.id, task))
                 {
                     self.last_called_at.insert((server.id, task), now.monotonic);
-                    let should_work = task.is_some() && compute.servers().test_calls(server.id).has_worked;
+                    let should_work =
+                        task.is_some() && compute.servers().test_calls(server.id).has_worked;
                     calls.push(engines.call_and_report(server.id, occasion, task, should_work));
                 }
             }

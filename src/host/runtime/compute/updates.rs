@@ -68,7 +68,8 @@ impl EngineHost {
         due.retain(|id| {
             views
                 .compute
-                .inventory().task(*id)
+                .inventory()
+                .task(*id)
                 .is_some_and(|task| task.end.is_none())
         });
         due.insert(task);
@@ -86,7 +87,8 @@ impl EngineHost {
                     .map(|address| address.address)
                     .collect(),
                 probe: compute
-                    .inventory().required_check(server)
+                    .inventory()
+                    .required_check(server)
                     .and_then(|check| health_probe_of(compute.servers(), server, check)),
                 boot_limit: server.boot_limit(),
                 command: compute.tasks().update_command_of(task)?.clone(),

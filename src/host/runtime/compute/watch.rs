@@ -1,5 +1,5 @@
-//! The shell of [`projections::plan::watch`]: sends the fence agent its orders, and reports the
-//! agent's findings to the log.
+//! The shell of [`projections::failover::plan::watch`]: sends the fence agent its orders, and
+//! reports the agent's findings to the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -130,7 +130,14 @@ impl WatchTask {
     /// The cluster's fence key; `None` if it has none yet. The first key that a host proposes is
     /// used.
     async fn key(&mut self) -> Result<Option<FenceKey>, String> {
-        let sealed = self.engines.host.views().compute.failover().fence_key().cloned();
+        let sealed = self
+            .engines
+            .host
+            .views()
+            .compute
+            .failover()
+            .fence_key()
+            .cloned();
         let secrets = &self.engines.secrets;
         match sealed {
             _ if self.key.is_some() => {}

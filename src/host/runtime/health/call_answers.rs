@@ -67,7 +67,8 @@ pub(super) fn answer(
         let is_local_server = |id| {
             host.views()
                 .compute
-                .inventory().server(id)
+                .inventory()
+                .server(id)
                 .is_some_and(|server| server.place.host == host.identity.host)
         };
         if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_local_server(*id))

@@ -182,7 +182,8 @@ impl CallTask {
         let now = self.host.clocks.now().wall;
         let local_servers = views
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.place.host == self.host.identity.host);
         let named_systems = views
             .endpoints
@@ -275,7 +276,8 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
     let narrowest = containing.max_by_key(ipnet::IpNet::prefix_len)?;
     views
         .compute
-        .inventory().servers_with_address()
+        .inventory()
+        .servers_with_address()
         .all(|(server_address, _)| server_address != address)
         .then_some(RecordedSystem::Named(narrowest))
 }
@@ -285,7 +287,8 @@ fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
     if let Some(id) = ServerId::parse(&folder.system) {
         return views
             .compute
-            .customers().retention_in_folder(id, &folder.customer)
+            .customers()
+            .retention_in_folder(id, &folder.customer)
             .unwrap_or_default();
     }
     let network = folder.system.replace('_', "/").parse().ok();

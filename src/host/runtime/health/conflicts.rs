@@ -75,7 +75,8 @@ fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String
         .flat_map(|server| server.profile.addresses())
         .filter(|assigned| {
             compute
-                .networks().network(&assigned.network)
+                .networks()
+                .network(&assigned.network)
                 .is_some_and(|network| compute.networks().needs_address_probe(network))
         })
         .map(|assigned| (assigned.address, assigned.network.clone()))

@@ -160,7 +160,8 @@ impl BackgroundTask for ServiceMonitor {
         let (revision, has_engines, log_since) = {
             let compute = &host.views().compute;
             let local_servers = compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| server.place.host == local_host);
             let log_since =
                 BTreeMap::from_iter(local_servers.map(|server| (server.id, server.condition.1)));
@@ -372,7 +373,8 @@ impl ServiceMonitor {
             return;
         }
         let check = compute.inventory().required_check(server);
-        let is_in_service = liveness.is_some() && compute.inventory().state_of(server) == ServerPhase::Running;
+        let is_in_service =
+            liveness.is_some() && compute.inventory().state_of(server) == ServerPhase::Running;
         if watched.check != check || !is_in_service {
             watched.watch.reset_checks();
             watched.check.clone_from(&check);
@@ -466,7 +468,10 @@ impl ServiceMonitor {
         poll.reports
             .extend(self.track_service(blocks, sample, run_time, condition));
         let phones_back = phones_back.unwrap_or_default();
-        let task_to_update = compute.servers().task_with_outdated_phone_count(server, &phones_back, now.wall);
+        let task_to_update =
+            compute
+                .servers()
+                .task_with_outdated_phone_count(server, &phones_back, now.wall);
         poll.reports
             .extend(task_to_update.map(|task| Report::PhonesBack {
                 task: task.id,
@@ -614,7 +619,8 @@ impl ServiceMonitor {
             && (watched.has_restarted || !has_arrived_by_live_move(compute, server.id, now.wall));
         if has_started_recently {
             let last_outage = compute
-                .servers().last_interruption(server, now.wall)
+                .servers()
+                .last_interruption(server, now.wall)
                 .and_then(|task| compute.servers().outages().of_task(task.id));
             // A later run has its own data.
             let last_outage = last_outage.filter(|record| {
@@ -661,7 +667,8 @@ impl ServiceMonitor {
             );
         }
         let is_over = (is_serving && count.missing() == 0) || run_time >= PhonesBack::MAX_WAIT;
-        let has_count = is_over && (compute.servers().is_telephone_system(server) || count.phones > 0);
+        let has_count =
+            is_over && (compute.servers().is_telephone_system(server) || count.phones > 0);
         Some(Report::PhonesBack {
             task: has_count
                 .then(|| compute.servers().task_without_phone_count(server, now.wall))??
@@ -677,7 +684,8 @@ impl ServiceMonitor {
         let servers = BTreeSet::from_iter(
             views
                 .compute
-                .inventory().servers_with_address()
+                .inventory()
+                .servers_with_address()
                 .map(|(address, _)| address),
         );
         for (network, endpoint) in views.endpoints.iter() {
@@ -766,7 +774,8 @@ fn is_off_network(compute: &Compute, server: &Server, connection: Option<Connect
     connection.is_some_and(|connection| connection != Connection::Connected)
         || compute.networks().unreachable_address(server).is_some()
         || compute
-            .inventory().lost_uplink(server.place.host, &server.profile.nics)
+            .inventory()
+            .lost_uplink(server.place.host, &server.profile.nics)
             .is_some()
 }
 
@@ -798,7 +807,8 @@ fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<ServerId> {
 /// servers without a chosen health check.
 fn is_new_at_site(compute: &Compute, server: &Server, run_time: Option<Duration>) -> bool {
     compute
-        .servers().outages()
+        .servers()
+        .outages()
         .open_of(server.id)
         .is_some_and(|open| open.cause == OutageCause::SiteTakeover)
         && ServerOption::check(&server.profile.options).is_none()
@@ -808,7 +818,8 @@ fn is_new_at_site(compute: &Compute, server: &Server, run_time: Option<Duration>
 /// Whether a server has recently arrived by a live move.
 pub(super) fn has_arrived_by_live_move(compute: &Compute, id: ServerId, now: Timestamp) -> bool {
     compute
-        .inventory().server(id)
+        .inventory()
+        .server(id)
         .and_then(|server| compute.servers().last_interruption(server, now))
         .is_some_and(|task| task.pause_millis_on_arrival().is_some())
 }
@@ -826,12 +837,17 @@ fn pool_changes(compute: &Compute, local_host: HostId, pools: &[PoolLiveness]) -
     let broken = pools.iter().filter(|pool| pool.fault.is_some());
     let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));
     let recorded_faults = compute
-        .inventory().faults_of(local_host)
+        .inventory()
+        .faults_of(local_host)
         .map(|(fault, _)| fault)
         .filter(|fault| matches!(fault, HostFault::Pool(_)));
     recorded_faults
         .chain(&broken)
-        .filter_map(|fault| compute.inventory().fault_report(local_host, fault.clone(), broken.contains(fault)))
+        .filter_map(|fault| {
+            compute
+                .inventory()
+                .fault_report(local_host, fault.clone(), broken.contains(fault))
+        })
         .collect()
 }
 

@@ -29,7 +29,8 @@ const REMOTE_FILE_SYSTEMS: [&str; 15] = [
 /// Returns reports for the changes of this host's mounts that the log does not have yet.
 pub(super) fn changes(compute: &Compute, local_host: HostId) -> Vec<Report> {
     let folders = compute
-        .copies().repositories()
+        .copies()
+        .repositories()
         .filter_map(|(name, state)| Some((name, state, state.folder()?)));
     let folders = Vec::from_iter(folders);
     // Read the mount table, because a system call on the folder itself would hang if its file

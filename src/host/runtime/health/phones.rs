@@ -44,7 +44,11 @@ impl<'a> Blocks<'a> {
         let owner = system
             .first()
             .and_then(|address| self.views.owners().of(*address));
-        CustomerView::new(self.views.protection_views(), owner.unwrap_or(SYSTEM), self.now)
+        CustomerView::new(
+            self.views.protection_views(),
+            owner.unwrap_or(SYSTEM),
+            self.now,
+        )
     }
 
     fn is_dropped(
@@ -95,8 +99,9 @@ impl<'a> Blocks<'a> {
     ) -> (Service, PhoneFacts) {
         let blocked = self.count_blocked_addresses(system, summary.sources.iter().copied());
         // Sources of toll fraud are left out, so that no alert advises to unblock one.
-        let is_not_fraud_source =
-            |source: &SocketAddr| !is_fraud_source(&self.views.notes, source.ip(), system, self.now);
+        let is_not_fraud_source = |source: &SocketAddr| {
+            !is_fraud_source(&self.views.notes, source.ip(), system, self.now)
+        };
         let blocked_offices = if blocked == 0 {
             0
         } else {
@@ -248,7 +253,8 @@ pub(super) fn list(
         let local_servers = local_servers.filter(|server| server.place.host == host.identity.host);
         let servers = views
             .compute
-            .inventory().servers_with_address()
+            .inventory()
+            .servers_with_address()
             .map(|(address, _)| address)
             .collect();
         let named_systems = query
@@ -350,7 +356,8 @@ fn failing_accounts(
         let server = host
             .views()
             .compute
-            .inventory().server(*id)
+            .inventory()
+            .server(*id)
             .map(|server| ServerName::new(*id, &server.profile.name));
         let failing = sensors.calls.failing(RecordedSystem::Server(*id), now);
         failing.into_iter().map(move |account| FailingAccount {

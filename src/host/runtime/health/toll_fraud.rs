@@ -51,15 +51,20 @@ pub(super) fn policy(
                 may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
                 is_restricted: server.profile.is_home_only(),
                 stop: server.profile.toll_stop().cloned(),
-                home: server
-                    .profile
-                    .home_country()
-                    .or_else(|| compute.inventory().configured_home_country(Some(&server.profile.customer))),
+                home: server.profile.home_country().or_else(|| {
+                    compute
+                        .inventory()
+                        .configured_home_country(Some(&server.profile.customer))
+                }),
                 prefixes: server.profile.trunk_prefixes().to_vec(),
                 dialling: compute.servers().dialling(id).cloned().unwrap_or_default(),
                 dismissed_at: compute.servers().toll_calls_allowed_at(id),
                 extra_home_countries: compute.servers().always_called(&server.profile),
-                baseline: compute.servers().call_baseline(id).cloned().unwrap_or_default(),
+                baseline: compute
+                    .servers()
+                    .call_baseline(id)
+                    .cloned()
+                    .unwrap_or_default(),
                 ..TollPolicy::default()
             };
             (policy, AlertTarget::server(server))
@@ -147,10 +152,17 @@ impl TollWork {
             let has_restriction = |server| {
                 views
                     .compute
-                    .servers().spec_after_toll_fraud(server, views.settings.current())
+                    .servers()
+                    .spec_after_toll_fraud(server, views.settings.current())
                     .is_some()
             };
-            if is_fraud && views.compute.inventory().server(id).is_some_and(has_restriction) {
+            if is_fraud
+                && views
+                    .compute
+                    .inventory()
+                    .server(id)
+                    .is_some_and(has_restriction)
+            {
                 reports.push(Report::Fraud(id));
             }
             reports.extend(stop.map(|stop| Report::TollStop {
@@ -168,11 +180,17 @@ impl TollWork {
             self.problem = failure
                 .map(|problem| (problem, now.monotonic))
                 .or(self.problem.take());
-            let Some(server) = views.compute.inventory().server(*id).filter(|server| server.is_on) else {
+            let Some(server) = views
+                .compute
+                .inventory()
+                .server(*id)
+                .filter(|server| server.is_on)
+            else {
                 return false;
             };
             if request.is_none() && *orders != TollOrders::default() {
-                let definition = run_config(views.compute.servers(), &server.profile, &server.place.pool);
+                let definition =
+                    run_config(views.compute.servers(), &server.profile, &server.place.pool);
                 let engine_request =
                     EngineRequest::TollFraud(*id, definition, Box::new(std::mem::take(orders)));
                 *request = Some(tokio::spawn(send_request(

@@ -67,7 +67,8 @@ impl Waking {
                 batch.iter().map(ack).collect(),
             )
         };
-        let was_hidden = resets::hides_boot(compute.servers(), server, !dead_connections.is_empty());
+        let was_hidden =
+            resets::hides_boot(compute.servers(), server, !dead_connections.is_empty());
         let unhide_request =
             (self.rounds == 0 && was_hidden).then(|| resets::request_after_answer(server));
         unhide_request

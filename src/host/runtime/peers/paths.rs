@@ -90,7 +90,8 @@ impl PathTracker {
             .host
             .views()
             .compute
-            .networks().all()
+            .networks()
+            .all()
             .map(|network| network.gateway)
             .collect();
         excluded.push(self.listen.ip());

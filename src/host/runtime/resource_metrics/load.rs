@@ -40,8 +40,12 @@ pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {
         name: escape_for_display(&process.name),
         cpu_percent: f64::from(process.cpu_permille) / 10.0,
         memory_bytes: process.memory_bytes,
-        server: server
-            .and_then(|id| Some(ServerName::new(id, &views.compute.inventory().server(id)?.profile.name))),
+        server: server.and_then(|id| {
+            Some(ServerName::new(
+                id,
+                &views.compute.inventory().server(id)?.profile.name,
+            ))
+        }),
     });
     let stale_since = stale_millis.map(|millis| now.before(Duration::from_millis(millis)).into());
     HostLoad {

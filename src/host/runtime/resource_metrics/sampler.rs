@@ -103,7 +103,8 @@ impl SamplerTask {
         let mut former = std::mem::take(&mut self.servers);
         for server in views
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.place.host == local_host)
         {
             let since = server.condition.1;
@@ -186,7 +187,8 @@ impl SamplerTask {
             let is_here = |id| {
                 host.views()
                     .compute
-                    .inventory().server(id)
+                    .inventory()
+                    .server(id)
                     .is_some_and(|server| server.place.host == host.identity.host)
             };
             let samples = samples.into_iter().filter(|(id, _)| is_here(*id));

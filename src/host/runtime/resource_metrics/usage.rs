@@ -142,7 +142,8 @@ impl UsageTask {
             )
         };
         let mut local_servers = compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.place.host == local_host);
         if local_servers.any(|server| !is_settled(compute.inventory().state_of(server))) {
             (READ_CHANGING_INTERVAL, READ_EVERY)
@@ -182,7 +183,8 @@ impl UsageTask {
         let local_servers = Vec::from_iter(
             host.views()
                 .compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| server.place.host == local_host)
                 .map(|server| server.id),
         );
@@ -220,7 +222,10 @@ impl UsageTask {
         let size_report = {
             let compute = &self.metrics_reports.host.views().compute;
             let mut sizes = counters.iter().filter_map(|(id, server_counters)| {
-                Some((compute.inventory().server(*id)?, server_counters.volume_bytes?))
+                Some((
+                    compute.inventory().server(*id)?,
+                    server_counters.volume_bytes?,
+                ))
             });
             sizes
                 .find(|(server, bytes)| compute.customers().is_size_unrecorded(server, *bytes))
@@ -315,7 +320,9 @@ impl UsageTask {
                 .filter(|id| *id != host.identity.host)
                 .take(COPY_HOLDERS);
             let may_keep = is_peer(host.identity.host);
-            Vec::from_iter(next.filter(|id| may_keep && views.compute.inventory().host(*id).is_some()))
+            Vec::from_iter(
+                next.filter(|id| may_keep && views.compute.inventory().host(*id).is_some()),
+            )
         };
         let answers = join_all(peers.iter().map(|id| self.metrics_reports.open_usage(*id))).await;
         for (from, answer) in peers.into_iter().zip(answers) {
@@ -395,9 +402,13 @@ fn readings(
         ))
     };
     let mut readings = BTreeMap::from_iter(counters.iter().filter_map(server_reading));
-    for point in compute.inventory().points().filter(|point| point.place.host == host) {
-        let is_kept =
-            compute.copies().is_kept_for_undelete(point) || compute.customers().removed_owner_of(point.server).is_some();
+    for point in compute
+        .inventory()
+        .points()
+        .filter(|point| point.place.host == host)
+    {
+        let is_kept = compute.copies().is_kept_for_undelete(point)
+            || compute.customers().removed_owner_of(point.server).is_some();
         if matches!(
             point.purpose,
             SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)
@@ -414,7 +425,8 @@ fn readings(
                 |server| server.subject(),
             );
             let bytes = compute
-                .copies().facts(point)
+                .copies()
+                .facts(point)
                 .and_then(|facts| facts.bytes)
                 .unwrap_or(0);
             readings

@@ -31,7 +31,8 @@ pub(super) struct BridgeSensor {
 /// forwarded traffic.
 fn bridges_to_watch(compute: &Compute, host: HostId) -> Vec<String> {
     let local_servers = compute
-        .inventory().forwards()
+        .inventory()
+        .forwards()
         .map(|(server, _)| server)
         .chain(compute.inventory().servers())
         .filter(|server| server.place.host == host);

@@ -68,7 +68,11 @@ impl RecordingSettings {
     ) -> Option<Self> {
         let folder = match system {
             RecordedSystem::Server(id) => Folder {
-                customer: views.compute.customers().call_folder(id, customer)?.to_owned(),
+                customer: views
+                    .compute
+                    .customers()
+                    .call_folder(id, customer)?
+                    .to_owned(),
                 system: id.to_string(),
             },
             RecordedSystem::Named(network) if customer == SYSTEM => Folder {

@@ -69,7 +69,8 @@ pub(crate) struct SensorServers {
 impl SensorServers {
     pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
         let with_own_rules = compute
-            .inventory().servers_with_address()
+            .inventory()
+            .servers_with_address()
             .filter(|(_, server)| server.profile.rules != OwnRules::default());
         let server_rules = with_own_rules.map(|(address, server)| {
             let OwnRules {
@@ -91,7 +92,8 @@ impl SensorServers {
         Self {
             revision: compute.inventory().revision(),
             all: compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .map(|server| virtual_server(compute, server))
                 .collect(),
             decoys: compute.networks().decoys(hosts),

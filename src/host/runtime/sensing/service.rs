@@ -77,7 +77,8 @@ impl ServiceState {
         let views = host.views();
         let local_servers = views
             .compute
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.place.host == host.identity.host);
         let servers = Vec::from_iter(local_servers.map(|server| {
             TrackedServer {

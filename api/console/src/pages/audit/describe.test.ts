@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import table from '../../../../../log-format/src/event/table.rs?raw';
-import rules from '../../../../../projections/src/action.rs?raw';
+import rules from '../../../../../projections/src/audit/action.rs?raw';
 import type { AuditRecord } from '../../lib/dto';
 import { audit as german } from '../../words/de/audit/audit';
 import { describeRecord } from './describe';

@@ -59,6 +59,7 @@ fn armed_fixture() -> Fixture {
     cluster.run_due_work();
     let since = cluster
         .state()
+        .failover()
         .fence_of(cluster.pbx)
         .expect("it is not arming")
         .since;
@@ -66,7 +67,12 @@ fn armed_fixture() -> Fixture {
         ONE,
         Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])),
     );
-    assert!(cluster.state().is_gateway_fence_armed(cluster.pbx));
+    assert!(
+        cluster
+            .state()
+            .failover()
+            .is_gateway_fence_armed(cluster.pbx)
+    );
     fixture
 }
 
@@ -232,9 +238,10 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
         let mut fixture = armed_fixture();
         report_path(&mut fixture.cluster, host, GuestPath::default());
         let state = fixture.cluster.state();
-        let lan = state.network("lan").unwrap();
+        let lan = state.networks().network("lan").unwrap();
         let is_lost = |lacks_carrier, verdict| {
             state
+                .networks()
                 .uplink_report(host, lan, Some(lacks_carrier), verdict)
                 .is_some()
         };
@@ -242,7 +249,7 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
         assert!(
             is_lost(false, Some(ProbeVerdict::Lost)) && is_lost(true, Some(ProbeVerdict::Outvoted))
         );
-        assert_eq!(state.path_trouble(host, lan), None);
+        assert_eq!(state.networks().path_trouble(host, lan), None);
 
         fixture.cluster.run_due_work();
         let reasons =

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use engine_protocol::{Connection, Gauges, LimitUsage, PoolLiveness};
 use log_format::outcomes::{Outcome, Outcomes};
-use projections::alerts::{AlertChanges, Hosting, OwnFacts, ServerCondition, ServerFacts, Tracker, open_alerts, own_findings, recorded_alerts, shared_findings};
+use projections::alerts::{
+    AlertChanges, Hosting, OwnFacts, ServerCondition, ServerFacts, Tracker, open_alerts,
+    own_findings, recorded_alerts, shared_findings,
+};
 use projections::cluster::cluster_view::ClusterView;
 use projections::cluster::host_status::{FirewallMode, HostStatus};
 use projections::servers::PhoneFacts;
@@ -48,7 +51,8 @@ impl Fixture {
                 port: 5060,
             },
         );
-        let mut view = ClusterView::from_log(&cluster.world.views.hosts, cluster.world.views.applied());
+        let mut view =
+            ClusterView::from_log(&cluster.world.views.hosts, cluster.world.views.applied());
         view.is_from_log = false;
         view.this_host = ONE;
         view.leader = Some(ONE);

@@ -57,17 +57,20 @@ pub(super) const ROWS: &[Row] = &[
         AlertKind::TunnelExposed,
         |fixture| {
             fixture.cluster.report_bridges(&[BridgeState::Missing; 3]);
-            fixture
-                .cluster
-                .report(ONE, encryption::encryption_report(TWO, None));
+            fixture.cluster.report(
+                ONE,
+                crate::compute::networks::encryption::encryption_report(TWO, None),
+            );
         },
         |fixture| {
-            fixture
-                .cluster
-                .report(ONE, encryption::encryption_report(TWO, Some(KeySlot::Odd)));
-            fixture
-                .cluster
-                .report(TWO, encryption::encryption_report(ONE, Some(KeySlot::Odd)));
+            fixture.cluster.report(
+                ONE,
+                crate::compute::networks::encryption::encryption_report(TWO, Some(KeySlot::Odd)),
+            );
+            fixture.cluster.report(
+                TWO,
+                crate::compute::networks::encryption::encryption_report(ONE, Some(KeySlot::Odd)),
+            );
         },
     ),
     (AlertKind::RouteMissing, lack_a_hook, |fixture| {
@@ -121,7 +124,9 @@ pub(super) const ROWS: &[Row] = &[
         },
     ),
     (AlertKind::NetworkSplit, split_a_network, |fixture| {
-        fixture.cluster.grant(routing::span("lan", true));
+        fixture
+            .cluster
+            .grant(crate::compute::networks::routing::span("lan", true));
     }),
     (
         AlertKind::CertificateFailing,
@@ -269,13 +274,18 @@ fn report_fault(fixture: &mut Fixture, fault: HostFault, is_present: bool) {
     let report = fixture
         .cluster
         .state()
+        .inventory()
         .fault_report(ONE, fault, is_present)
         .unwrap();
     fixture.cluster.report(ONE, report);
 }
 
 fn lack_a_hook(fixture: &mut Fixture) {
-    fixture.cluster.grant(routing::add_public(Some("switch")));
+    fixture
+        .cluster
+        .grant(crate::compute::networks::routing::add_public(Some(
+            "switch",
+        )));
     report_fault(fixture, HostFault::Route("public".to_owned()), true);
 }
 
@@ -286,7 +296,9 @@ fn fail_a_hook(fixture: &mut Fixture) {
 
 fn split_a_network(fixture: &mut Fixture) {
     fixture.cluster.report_bridges(&[BridgeState::Missing; 3]);
-    fixture.cluster.grant(routing::span("lan", false));
+    fixture
+        .cluster
+        .grant(crate::compute::networks::routing::span("lan", false));
     fixture.cluster.create(NewServer {
         host: Some(TWO),
         ..new("db")

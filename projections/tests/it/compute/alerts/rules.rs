@@ -414,8 +414,10 @@ fn a_person_gives_up_the_images_in_a_ceph_that_is_gone() {
     assert_eq!(fixture.listed(AlertKind::CephOrphans), None);
     assert_eq!(
         (
-            state.snapshot_by_label(fixture.cluster.pbx, "before"),
-            state.leftovers().count()
+            state
+                .copies()
+                .snapshot_by_label(fixture.cluster.pbx, "before"),
+            state.inventory().leftovers().count()
         ),
         (None, 0)
     );

@@ -35,7 +35,7 @@ pub(super) const ROWS: &[Row] = &[
 fn switch_copies_off(fixture: &mut Fixture) {
     fixture.sees_gaps = true;
     fixture.cluster.grant(ComputeCommand::SetDefaults(
-        crate::compute::defaults::all_off(),
+        crate::compute::copies::defaults::all_off(),
     ));
 }
 

@@ -1,8 +1,8 @@
 //! Test cases for alerts about servers and their copies, in this cluster, at a site and in a
 //! repository.
 
-use super::super::test_calls::{REFUSED_CALL, WORKING_CALL};
 use super::*;
+use crate::compute::servers::test_calls::{REFUSED_CALL, WORKING_CALL};
 
 const HOUR: u64 = 3_600;
 const SITE: &str = "other";
@@ -37,7 +37,7 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::CallsStopped,
         |fixture| {
-            super::super::toll_fraud::stop_somalia(&mut fixture.cluster);
+            crate::compute::servers::toll_fraud::stop_somalia(&mut fixture.cluster);
         },
         |fixture| {
             fixture.cluster.grant(ComputeCommand::AllowTollCalls(
@@ -242,8 +242,9 @@ fn come_back_after_a_failover(fixture: &mut Fixture) {
 fn remove_what_was_left(fixture: &mut Fixture) {
     let state = fixture.cluster.state();
     let point = state
+        .inventory()
         .points()
-        .find(|point| state.is_unexamined(point))
+        .find(|point| state.copies().is_unexamined(point))
         .unwrap()
         .id;
     fixture.cluster.grant(ComputeCommand::RemovePoint(point));
@@ -346,7 +347,7 @@ fn fill_a_quota(fixture: &mut Fixture, percent: u64) {
 
 /// Gives the source a quota of which it uses `percent`.
 fn set_quota(fixture: &mut Fixture, percent: u64) {
-    let quota_bytes = Some(fixture.cluster.state().bytes_of_source(SITE) * 100 / percent);
+    let quota_bytes = Some(fixture.cluster.state().copies().bytes_of_source(SITE) * 100 / percent);
     let change = SourceChange {
         quota_bytes,
         keep_days: None,

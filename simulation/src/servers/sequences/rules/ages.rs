@@ -20,7 +20,8 @@ impl World {
     fn count_hosts_with_points(&self, id: ServerId) -> usize {
         let state = self.source.state();
         let points = state
-            .inventory().server(id)
+            .inventory()
+            .server(id)
             .into_iter()
             .flat_map(|server| state.inventory().recoveries(server));
         BTreeSet::from_iter(points.map(|at| at.host)).len()
@@ -34,7 +35,15 @@ impl World {
         exemption: Exemption,
     ) {
         for (id, (_, move_exemption)) in &mut self.judge.moves {
-            if only.is_none() || only == self.source.state().inventory().task(*id).and_then(Task::server) {
+            if only.is_none()
+                || only
+                    == self
+                        .source
+                        .state()
+                        .inventory()
+                        .task(*id)
+                        .and_then(Task::server)
+            {
                 move_exemption.get_or_insert(exemption);
             }
         }
@@ -69,7 +78,8 @@ impl World {
             // to be removed.
             let is_copied = state.inventory().server(id).is_some_and(|server| {
                 state
-                    .copies().plans()
+                    .copies()
+                    .plans()
                     .any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
             });
             let is_leaving = state.inventory().is_shared(&task.at) && !task.keeps_volume();
@@ -83,7 +93,8 @@ impl World {
             (&task.work, task.is_failover())
         {
             let data = state
-                .inventory().point(id, *point, to)
+                .inventory()
+                .point(id, *point, to)
                 .and_then(|point| self.point_contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
                 self.record_violation(
@@ -147,10 +158,15 @@ impl World {
         let state = self.source.state();
         let is_settled = |id| {
             !state
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .any(|task| task.server() == Some(id) && task.has_own_epoch())
         };
-        for server in state.inventory().servers().filter(|server| is_settled(server.id)) {
+        for server in state
+            .inventory()
+            .servers()
+            .filter(|server| is_settled(server.id))
+        {
             let key = (Side::Source, server.id);
             self.judge.newest_writes.extend(
                 self.volume_contents(key, server.place.host)
@@ -180,7 +196,10 @@ impl World {
             .members()
             .into_iter()
             .all(|host| self.source.is_following_leader(host));
-        let plans = state.copies().plans().filter(|plan| plan.schedule.is_enabled);
+        let plans = state
+            .copies()
+            .plans()
+            .filter(|plan| plan.schedule.is_enabled);
         let overdue = plans
             .flat_map(|plan| {
                 self.judge
@@ -190,11 +209,13 @@ impl World {
             })
             .filter_map(|(plan, (id, (_, tried)))| {
                 let server = state
-                    .inventory().server(*id)
+                    .inventory()
+                    .server(*id)
                     .filter(|server| state.copies().schedule_copies(plan, server))?;
                 let name = &plan.schedule.name;
                 let newest = state
-                    .inventory().replicas(server)
+                    .inventory()
+                    .replicas(server)
                     .rfind(|point| point.purpose == SnapshotPurpose::Replica(name.clone()))?;
                 let exemptions = [
                     (!all_answer, Exemption::HostAway),
@@ -203,7 +224,10 @@ impl World {
                         Exemption::PoolsBroken,
                     ),
                     (tried.contains(name), Exemption::CopyFailed),
-                    (state.inventory().open_tasks().next().is_some(), Exemption::TaskOpen),
+                    (
+                        state.inventory().open_tasks().next().is_some(),
+                        Exemption::TaskOpen,
+                    ),
                 ];
                 let detail = format!(
                     "{name} has not copied {} since its data was replaced",
@@ -221,12 +245,14 @@ impl World {
         let is_listed = |point: &&RecoveryPoint| {
             self.source
                 .state()
-                .inventory().points_of(point.server)
+                .inventory()
+                .points_of(point.server)
                 .iter()
                 .any(|recovery_point| recovery_point.id == point.id)
         };
         let mut backups = before
-            .inventory().points()
+            .inventory()
+            .points()
             .filter(|point| before.copies().repository_of(point).is_some());
         if let Some(point) = backups.find(|point| !is_listed(point)) {
             self.record_violation(
@@ -244,15 +270,21 @@ impl World {
     ) {
         self.check_backups_still_listed(before);
         let points = before
-            .copies().points_in_pools()
+            .copies()
+            .points_in_pools()
             .filter(|point| point.place.host == host);
         for point in points.filter(|point| !question.points.contains(&point.id)) {
             let state = self.source.state();
             // Such a snapshot stays in its image, and rule 1 looks for it in Ceph.
             let is_kept = before.inventory().is_shared(&point.place)
-                && state.inventory().points_of(point.server).iter().any(|recovery_point| {
-                    recovery_point.id == point.id && state.inventory().is_shared(&recovery_point.place)
-                });
+                && state
+                    .inventory()
+                    .points_of(point.server)
+                    .iter()
+                    .any(|recovery_point| {
+                        recovery_point.id == point.id
+                            && state.inventory().is_shared(&recovery_point.place)
+                    });
             let is_base = matches!(
                 point.purpose,
                 SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)
@@ -268,7 +300,8 @@ impl World {
         }
         let state = self.source.state();
         let datasets = state
-            .copies().datasets()
+            .copies()
+            .datasets()
             .filter(|dataset| dataset.place.host == host)
             .map(|dataset| &dataset.name);
         let schedules = state.copies().plans().map(|plan| &plan.schedule);

@@ -15,7 +15,8 @@ impl World {
     pub(super) fn check_alerts(&mut self) {
         let state = self.source.state();
         let offline_servers = state
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.is_on && !self.is_serving_phones(server));
         for server in Vec::from_iter(offline_servers.cloned()) {
             let name = &server.profile.name;
@@ -23,7 +24,11 @@ impl World {
             let exemptions = [
                 (!self.source.has_leader(), Exemption::NoLeader),
                 (
-                    self.source.state().sites().taken_over_by(server.id).is_some(),
+                    self.source
+                        .state()
+                        .sites()
+                        .taken_over_by(server.id)
+                        .is_some(),
                     Exemption::AtSite,
                 ),
                 (
@@ -55,7 +60,8 @@ impl World {
             if let Some(Ok(at)) = self
                 .source
                 .state()
-                .failover().failover_decision(&server, self.source.clock())
+                .failover()
+                .failover_decision(&server, self.source.clock())
             {
                 self.record_violation_unless_exempt(
                     Check::NoFailover,
@@ -79,7 +85,8 @@ impl World {
         let outside = self
             .source
             .state()
-            .networks().forwards_of(server.id)
+            .networks()
+            .forwards_of(server.id)
             .map(|forwards| forwards.outside.address);
         let engine = self.source.site.engines.get(&server.place.host);
         engine.is_some_and(|engine| engine.is_plugged_in(server.id, self.now))

@@ -76,7 +76,8 @@ impl World {
     fn writes_in_use(&self, is_included: impl Fn(ServerKey) -> bool) -> Vec<Write> {
         let servers_of = |side| {
             self.state(side)
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .map(move |server| ((side, server.id), server.place.host))
         };
         let counted = Side::BOTH
@@ -94,10 +95,12 @@ impl World {
         let state = self.state(side);
         self.is_deleted((side, id))
             || state
-                .sites().source_server(id)
+                .sites()
+                .source_server(id)
                 .is_some_and(|server| server.returning.is_some())
             || state
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .any(|task| task.server() == Some(id) && task.work == TaskKind::Delete)
     }
 
@@ -144,7 +147,8 @@ impl World {
         let points = self
             .source
             .state()
-            .inventory().points()
+            .inventory()
+            .points()
             .filter(|point| point.place.host == host && question.points.contains(&point.id));
         let volumes = question
             .volumes
@@ -168,7 +172,12 @@ impl World {
             matches!(point.purpose, SnapshotPurpose::Labelled(_))
                 && !is_announced(self.state(side), point)
         };
-        let points = self.state(side).inventory().points_of(id).iter().filter(is_named);
+        let points = self
+            .state(side)
+            .inventory()
+            .points_of(id)
+            .iter()
+            .filter(is_named);
         let named = Vec::from_iter(points.filter_map(|point| self.point_contents(side, point)));
         self.give_up(&named, None);
         if includes_all_data {
@@ -192,7 +201,8 @@ impl World {
         if matches!(task.work, TaskKind::Rollback { .. }) && !task.is_failback() {
             let before = self
                 .state(server.0)
-                .inventory().point(server.1, task.point(), &task.at)
+                .inventory()
+                .point(server.1, task.point(), &task.at)
                 .cloned();
             before.inspect(|point| self.give_up_left_behind(server.0, point));
         }
@@ -203,7 +213,8 @@ impl World {
             // A deletion gives a volume up only if its host answers.
             let wiping = self
                 .state(side)
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .filter(|task| task.step() == Some(Step::Wipe));
             for (server, host) in Vec::from_iter(
                 wiping.filter_map(|task| Some(((side, task.server()?), task.at.host))),
@@ -294,7 +305,8 @@ impl World {
             {
                 exempted.push((write, Exemption::HostAway));
             } else if state
-                .inventory().leftovers()
+                .inventory()
+                .leftovers()
                 .any(|(leftover, _)| leftover.server == id && leftover.place.pool == SHARED)
             {
                 exempted.push((write, Exemption::RemovalDue));
@@ -312,7 +324,11 @@ impl World {
                     exempted.push((write, Exemption::TaskOpen));
                 }
             }
-            for point in state.inventory().points().filter(|point| point.place.host == host) {
+            for point in state
+                .inventory()
+                .points()
+                .filter(|point| point.place.host == host)
+            {
                 if is_announced(state, point) {
                     announced_writes.extend(self.point_contents(side, point));
                 } else if let SnapshotPurpose::Labelled(label) = &point.purpose

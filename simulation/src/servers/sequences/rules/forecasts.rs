@@ -24,7 +24,8 @@ impl World {
         let is_moving = self
             .source
             .state()
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .any(|task| task.run().is_none() || task.at.host == host);
         (self.source.is_following_leader(host)
             && self.last_fault_at + AFTERMATH <= self.now

@@ -48,7 +48,8 @@ impl World {
         let state = self.source.state();
         let ends = [&task.at, place].map(|pool| (pool.host, pool.pool.as_str()));
         let mut listed = state
-            .inventory().points_of(id)
+            .inventory()
+            .points_of(id)
             .iter()
             .filter(|point| point.place == *place);
         self.has_disk(Side::Source, place.host)
@@ -74,7 +75,8 @@ impl World {
             .insert(key, to.clone())
             .filter(|former| former != to)?;
         state
-            .copies().plan(name)
+            .copies()
+            .plan(name)
             .filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
         // A host from which the server has failed over may be gone for good.
         state.inventory().server(id).filter(|server| {
@@ -114,7 +116,11 @@ impl World {
         state.inventory().servers().any(|other| {
             let is_beside =
                 other.place.host == server.place.host && is_bound(other, ServerSpec::together_with);
-            (is_beside && state.inventory().replicas(other).any(|point| point.place.host == new))
+            (is_beside
+                && state
+                    .inventory()
+                    .replicas(other)
+                    .any(|point| point.place.host == new))
                 || (other.place.host == former && is_bound(other, ServerSpec::apart_from))
         })
     }
@@ -124,7 +130,8 @@ impl World {
         let Some(task) = self
             .source
             .state()
-            .inventory().task(task)
+            .inventory()
+            .task(task)
             .filter(|task| task.end.is_none())
         else {
             return self.judge.targets.replaced_targets.remove(&task).map(drop);

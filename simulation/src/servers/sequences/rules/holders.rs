@@ -143,7 +143,8 @@ impl World {
             && self
                 .site
                 .state()
-                .sites().source_server(counterpart_id(at_source))
+                .sites()
+                .source_server(counterpart_id(at_source))
                 .is_some();
         let is_known = original.0 == new.0
             || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
@@ -158,7 +159,8 @@ impl World {
         let ancestor = self.ancestor(original);
         let mut others = Side::BOTH.into_iter().flat_map(|side| {
             self.state(side)
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .map(move |server| (side, server.id))
         });
         let is_last = !others.any(|other| other != new && self.ancestor(other) == ancestor);
@@ -215,7 +217,8 @@ impl World {
         };
         let is_given = self
             .state(side)
-            .inventory().servers()
+            .inventory()
+            .servers()
             .any(|server| server.id != id && has_address(&server.profile));
         let is_used = self.online_servers(true).any(|online_server| {
             online_server.0.0 == side
@@ -354,7 +357,8 @@ impl World {
         let others = || {
             self.site
                 .state()
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| present.contains(&server.id))
         };
         let was_free = old_addresses.iter().all(|address| {
@@ -369,7 +373,8 @@ impl World {
         let all_known = self
             .source
             .state()
-            .inventory().servers()
+            .inventory()
+            .servers()
             .all(|server| self.site_could_know(server.id))
             && self
                 .judge

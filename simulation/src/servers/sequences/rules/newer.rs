@@ -26,7 +26,13 @@ impl World {
                     .guests
                     .contains_key(&(Side::Source, host, server.id))
                 && !self.has_open_task((Side::Source, server.id))
-                && self.source.state().inventory().replicas(server).next().is_some()
+                && self
+                    .source
+                    .state()
+                    .inventory()
+                    .replicas(server)
+                    .next()
+                    .is_some()
         };
         choice
             .server(self, Side::Source, is_healthy)
@@ -43,7 +49,8 @@ impl World {
         let to = self
             .source
             .state()
-            .inventory().replicas(&server)
+            .inventory()
+            .replicas(&server)
             .next_back()?
             .place
             .host;
@@ -75,7 +82,12 @@ impl World {
         self.submit_compute(Side::Source, &line, ComputeCommand::Replicate(server.id))
             .ok()?;
         self.come_to_rest();
-        let copy = self.source.state().inventory().replicas(&server).next_back()?;
+        let copy = self
+            .source
+            .state()
+            .inventory()
+            .replicas(&server)
+            .next_back()?;
         let copied = self.point_contents(Side::Source, copy)?;
         let present = self.volume_contents(key, host)?;
         if self.server(key)?.epoch != server.epoch

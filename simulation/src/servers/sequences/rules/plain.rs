@@ -126,9 +126,11 @@ impl World {
                 .unwrap_or((now, false));
             let server = cluster
                 .state()
-                .inventory().server(*id)
+                .inventory()
+                .server(*id)
                 .filter(|server| !server.profile.nics.is_empty());
-            let is_leased = server.is_some_and(|server| cluster.state().failover().is_leased(server));
+            let is_leased =
+                server.is_some_and(|server| cluster.state().failover().is_leased(server));
             let since = if is_leased { since } else { now };
             let ready_since = paths
                 .calm_since
@@ -187,7 +189,8 @@ impl World {
             let belongs_here = self
                 .source
                 .state()
-                .inventory().server(*id)
+                .inventory()
+                .server(*id)
                 .is_some_and(|server| server.place.host == *host && server.is_on);
             let engine = self.source.site.engines.get(host);
             belongs_here
@@ -215,7 +218,10 @@ impl World {
                     && !state.failover().yields_to_source(task)
             };
             let exemptions = [
-                (state.inventory().open_tasks().any(is_asked_for), Exemption::TaskOpen),
+                (
+                    state.inventory().open_tasks().any(is_asked_for),
+                    Exemption::TaskOpen,
+                ),
                 (!self.must_be_fenced(host, id), Exemption::MajorityLease),
                 (was_split, Exemption::SplitSwitch),
             ];
@@ -264,7 +270,8 @@ impl World {
                 && self.source.site.engines.get(&host).is_some_and(|engine| engine.gates.contains_key(&server.id))
         };
         state
-            .inventory().servers_at(host)
+            .inventory()
+            .servers_at(host)
             .filter(is_known)
             .map(|server| server.id)
     }
@@ -291,7 +298,8 @@ impl World {
             && site.engines.get(&from).is_some_and(|engine| {
                 engine.gates.contains_key(&id) && engine.is_plugged_in(id, self.now)
             });
-        if serves && task.is_failover() && self.source.state().failover().is_gateway_fence_armed(id) {
+        if serves && task.is_failover() && self.source.state().failover().is_gateway_fence_armed(id)
+        {
             let was_split = self
                 .judge
                 .plain
@@ -367,9 +375,12 @@ impl World {
             let has_waited = self.source.machine_matches(host, |machine| {
                 machine.is_crashed && machine.booted_at + HOST_WAIT < self.now
             });
-            let is_sent = state
-                .sites().all()
-                .any(|site| state.sites().servers_sent_to(&site.site.name).contains(&server.id));
+            let is_sent = state.sites().all().any(|site| {
+                state
+                    .sites()
+                    .servers_sent_to(&site.site.name)
+                    .contains(&server.id)
+            });
             let is_sole = state.inventory().server(server.id).is_some_and(|known| {
                 known.is_on
                     && known.is_reconciled
@@ -378,7 +389,8 @@ impl World {
                     && !is_sent
             });
             let is_busy = state
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .any(|task| task.server() == Some(server.id));
             has_waited
                 && is_sole
@@ -392,7 +404,13 @@ impl World {
                 .guests
                 .contains_key(&(Side::Source, server.place.host, server.id))
         };
-        let off = self.source.state().inventory().servers().filter(is_due).find(is_off);
+        let off = self
+            .source
+            .state()
+            .inventory()
+            .servers()
+            .filter(is_due)
+            .find(is_off);
         if let Some(detail) =
             off.map(|server| format!("{} does not boot without Palisade", server.profile.name))
         {

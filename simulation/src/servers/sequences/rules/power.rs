@@ -51,7 +51,8 @@ impl World {
         let is_returning = self
             .source
             .state()
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .any(|task| task.is_failback() && task.server() == Some(at_source.1));
         let is_overruled = desired_power != DesiredPower::Off
             && (self.is_suspended(at_source) || self.is_deleted(at_source));
@@ -103,8 +104,18 @@ impl World {
         self.give_up_with_server(server, false);
         if server.0 == Side::Source {
             self.bar_at_site(counterpart_id(server.1));
-            if self.site.state().inventory().server(counterpart_id(server.1)).is_some()
-                || self.source.state().sites().taken_over_by(server.1).is_some()
+            if self
+                .site
+                .state()
+                .inventory()
+                .server(counterpart_id(server.1))
+                .is_some()
+                || self
+                    .source
+                    .state()
+                    .sites()
+                    .taken_over_by(server.1)
+                    .is_some()
             {
                 self.note_deletion_at_site(server);
             }
@@ -116,7 +127,8 @@ impl World {
             || self
                 .source
                 .state()
-                .sites().taken_over_by(counterpart_id(server.1))
+                .sites()
+                .taken_over_by(counterpart_id(server.1))
                 .is_some()
         {
             self.set_desired_power(
@@ -142,7 +154,8 @@ impl World {
     fn servers_of(&self, customer: &str) -> Vec<ServerId> {
         self.source
             .state()
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.profile.customer == customer)
             .map(|server| server.id)
             .collect()
@@ -181,11 +194,13 @@ impl World {
         self.note_suspension(customer, true);
         let state = self.source.state();
         let of_points = state
-            .inventory().points()
+            .inventory()
+            .points()
             .filter(|point| point.profile.customer == customer)
             .map(|point| point.server);
         let of_tasks = state
-            .inventory().tasks()
+            .inventory()
+            .tasks()
             .filter_map(|task| task.subject.as_ref())
             .filter(|subject| subject.customer == customer);
         let former = of_points
@@ -229,7 +244,13 @@ impl World {
         }
         self.judge.barred_at_site.clear();
         self.judge.taken_by_site.clear();
-        for id in Vec::from_iter(self.site.state().inventory().servers().map(|server| server.id)) {
+        for id in Vec::from_iter(
+            self.site
+                .state()
+                .inventory()
+                .servers()
+                .map(|server| server.id),
+        ) {
             if self.site.state().sites().source_server(id).is_none() {
                 self.judge.kept_by_site.insert(id);
             }
@@ -330,7 +351,12 @@ impl World {
         present: &[ServerId],
     ) {
         let server = (Side::Source, counterpart_id(id));
-        let was_at_site = self.source.state().sites().taken_over_by(server.1).is_some();
+        let was_at_site = self
+            .source
+            .state()
+            .sites()
+            .taken_over_by(server.1)
+            .is_some();
         let is_off =
             self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
         let is_up_to_site = was_at_site && !self.is_suspended(server);
@@ -415,7 +441,8 @@ impl World {
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
         let is_moved = self
             .state(side)
-            .inventory().open_tasks()
+            .inventory()
+            .open_tasks()
             .any(|task| task.server() == Some(id) && task.is_live());
         if let Some(since) = taken_at {
             let is_unheard = !self.could_know_of_takeover(host, since, self.now);
@@ -499,9 +526,15 @@ impl World {
         let is_at_site = self
             .site
             .state()
-            .inventory().server(counterpart_id(server.id))
+            .inventory()
+            .server(counterpart_id(server.id))
             .is_some()
-            || self.source.state().sites().taken_over_by(server.id).is_some();
+            || self
+                .source
+                .state()
+                .sites()
+                .taken_over_by(server.id)
+                .is_some();
         let unsettled = [
             (side == Side::Source && is_at_site, Exemption::AtSite),
             (
@@ -557,7 +590,8 @@ impl World {
         let is_stopped_by_source = self
             .site
             .state()
-            .sites().reported_state_of(server.1)
+            .sites()
+            .reported_state_of(server.1)
             .is_some_and(|reported| reported.is_stopped_here);
         if server.0 == Side::Source
             || !(is_stopped_by_source || self.is_suspended(at_source) || self.is_deleted(at_source))
@@ -583,12 +617,14 @@ impl World {
             && self
                 .site
                 .state()
-                .sites().source_server(id)
+                .sites()
+                .source_server(id)
                 .is_some_and(|server| server.returning.is_some());
         is_returning
             || self
                 .state(side)
-                .inventory().open_tasks()
+                .inventory()
+                .open_tasks()
                 .any(|task| task.server() == Some(id))
     }
 }

@@ -68,7 +68,8 @@ impl World {
         let current_forwards = self
             .source
             .state()
-            .inventory().server(id)
+            .inventory()
+            .server(id)
             .map(|server| forwards_in(&server.profile).collect())
             .unwrap_or_default();
         let grants = &mut self.judge.grants.servers;
@@ -144,7 +145,8 @@ impl World {
             };
             self.source
                 .state()
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .any(|other| forwards_in(&other.profile).any(is_same_forward))
         };
         has_trunks(&server.profile.options)
@@ -159,7 +161,11 @@ impl World {
     /// Whether forwards at this address follow their host to a new address. They do if it is the
     /// host's own address, outside all networks of the cluster.
     fn follows_renumbering(&self, address: IpAddr) -> bool {
-        self.source.state().networks().network_with(address).is_none()
+        self.source
+            .state()
+            .networks()
+            .network_with(address)
+            .is_none()
     }
 
     /// Checks that a name passes automatically only to a server to which it resolves, and never to
@@ -169,7 +175,8 @@ impl World {
         let mut findings = Vec::new();
         for (name, known) in &mut self.judge.grants.names {
             let current_holder = state
-                .networks().certificate(name)
+                .networks()
+                .certificate(name)
                 .and_then(|certificate| certificate.server);
             let former_holder = std::mem::replace(
                 &mut known.holder,
@@ -177,13 +184,16 @@ impl World {
             );
             let Some(holder) = current_holder else {
                 // A change of owner has removed the name, so no later copy of that server needs it.
-                if let Some((id, _)) = former_holder.filter(|(id, _)| state.inventory().server(*id).is_some()) {
+                if let Some((id, _)) =
+                    former_holder.filter(|(id, _)| state.inventory().server(*id).is_some())
+                {
                     for given in self.judge.grants.servers.values_mut() {
                         given.names.remove(name);
                     }
                     findings.extend(
                         state
-                            .inventory().server(id)
+                            .inventory()
+                            .server(id)
                             .filter(|server| !server.lost.names.contains(name))
                             .map(|server| {
                                 (
@@ -236,7 +246,8 @@ impl World {
     pub(super) fn check_names(&mut self) {
         let state = self.source.state();
         let unreported = state
-            .inventory().servers()
+            .inventory()
+            .servers()
             .filter(|server| server.is_on && has_trunks(&server.profile.options))
             .find_map(|server| {
                 let name = self

@@ -109,26 +109,27 @@ impl World {
 
     pub(super) fn check_forwards(&mut self) {
         let hosts = &self.source.views.hosts;
-        let misplaced = self
-            .source
-            .state()
-            .inventory().forwards()
-            .find_map(|(server, forwards)| {
-                let host = forwards.host?;
-                let address = forwards.outside.address;
-                let owner = self.source.members().into_iter().find(|host| {
-                    hosts
-                        .get(*host)
-                        .is_some_and(|row| row.addresses.contains(&address))
+        let misplaced =
+            self.source
+                .state()
+                .inventory()
+                .forwards()
+                .find_map(|(server, forwards)| {
+                    let host = forwards.host?;
+                    let address = forwards.outside.address;
+                    let owner = self.source.members().into_iter().find(|host| {
+                        hosts
+                            .get(*host)
+                            .is_some_and(|row| row.addresses.contains(&address))
+                    });
+                    let is_wrong = owner.map_or(self.source.is_member(host), |owner| owner != host);
+                    is_wrong.then(|| {
+                        format!(
+                            "the forwards of {} lie at {address}, which h{host} has not",
+                            server.profile.name
+                        )
+                    })
                 });
-                let is_wrong = owner.map_or(self.source.is_member(host), |owner| owner != host);
-                is_wrong.then(|| {
-                    format!(
-                        "the forwards of {} lie at {address}, which h{host} has not",
-                        server.profile.name
-                    )
-                })
-            });
         if let Some(detail) = misplaced {
             self.record_violation(Check::AddressChanged, detail);
         }

@@ -107,7 +107,10 @@ impl World {
         let exemptions = [
             (!self.source.has_leader(), Exemption::NoLeader),
             (!ceph.stalled.is_empty(), Exemption::CephStalled),
-            (state.inventory().open_tasks().next().is_some(), Exemption::TaskOpen),
+            (
+                state.inventory().open_tasks().next().is_some(),
+                Exemption::TaskOpen,
+            ),
         ];
         let lost = state.copies().points_in_pools().find(|point| {
             point.place.pool == SHARED && self.point_contents(Side::Source, point).is_none()
@@ -126,11 +129,16 @@ impl World {
             self.record_violation_unless_exempt(Check::StrayData, &exemptions, detail);
         }
         for (id, what) in unnamed {
-            let is_due = self.source.state().inventory().leftovers().any(|(leftover, _)| {
-                leftover.server == id
-                    && leftover.place.pool == SHARED
-                    && !matches!(leftover.remains, LeftoverKind::Attachment(_))
-            });
+            let is_due = self
+                .source
+                .state()
+                .inventory()
+                .leftovers()
+                .any(|(leftover, _)| {
+                    leftover.server == id
+                        && leftover.place.pool == SHARED
+                        && !matches!(leftover.remains, LeftoverKind::Attachment(_))
+                });
             self.record_violation_unless_exempt(
                 Check::StrayData,
                 &[[(is_due, Exemption::RemovalDue)].as_slice(), &exemptions].concat(),
@@ -144,11 +152,13 @@ impl World {
     pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<ServerId> {
         let state = self.source.state();
         let points = state
-            .copies().points_in_pools()
+            .copies()
+            .points_in_pools()
             .map(|point| (point.server, &point.place));
         let named = points.chain(
             state
-                .inventory().leftovers()
+                .inventory()
+                .leftovers()
                 .map(|(leftover, _)| (leftover.server, &leftover.place)),
         );
         let gone =
@@ -156,7 +166,8 @@ impl World {
         gone.map(|(id, _)| id)
             .filter(|id| {
                 state
-                    .inventory().server(*id)
+                    .inventory()
+                    .server(*id)
                     .is_none_or(|server| server.place.pool != SHARED)
             })
             .collect()
@@ -164,8 +175,12 @@ impl World {
 
     pub(in crate::servers::sequences) fn alert_about_orphans(&self) -> Option<Alert> {
         let views = &self.source.views;
-        let found =
-            shared_findings(views, &ClusterView::from_log(&views.hosts, views.applied()), self.source.clock()).found;
+        let found = shared_findings(
+            views,
+            &ClusterView::from_log(&views.hosts, views.applied()),
+            self.source.clock(),
+        )
+        .found;
         found
             .into_iter()
             .find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))
@@ -196,12 +211,14 @@ impl World {
         let store = &self.source.site.ceph.store;
         let points = || {
             state
-                .inventory().points_of(id)
+                .inventory()
+                .points_of(id)
                 .iter()
                 .filter(|point| point.place.pool == SHARED)
         };
         let is_used = state
-            .inventory().server(id)
+            .inventory()
+            .server(id)
             .is_some_and(|server| server.place.pool == SHARED);
         let found = [
             ("the volume", !is_used && store.volume(id, SHARED).is_some()),
@@ -233,7 +250,8 @@ impl World {
         sharing.find_map(|(host, engine)| {
             let name = |id| self.name((Side::Source, id));
             if let Some((first_leftover, _)) = state
-                .inventory().leftovers()
+                .inventory()
+                .leftovers()
                 .find(|(leftover, _)| leftover.place.host == *host)
             {
                 return Some(format!(
@@ -250,7 +268,8 @@ impl World {
             }
             let is_stray = |(id, pool): &&(ServerId, String)| {
                 state
-                    .inventory().server(*id)
+                    .inventory()
+                    .server(*id)
                     .is_none_or(|server| server.place.host != *host || server.place.pool != *pool)
             };
             let (id, pool) = engine.disk.volumes.keys().find(is_stray)?;

@@ -34,7 +34,8 @@ impl World {
             return None;
         };
         let begun = state
-            .inventory().batch(batch)?
+            .inventory()
+            .batch(batch)?
             .updated_by
             .values()
             .filter(|task| self.judge.updates.contains_key(task))
@@ -75,12 +76,16 @@ impl World {
 
     fn judge_harmless_failure(&mut self, id: TaskId) -> Option<()> {
         let state = self.source.state();
-        let task = state.inventory().task(id).filter(|task| task.has_done_no_harm())?;
+        let task = state
+            .inventory()
+            .task(id)
+            .filter(|task| task.has_done_no_harm())?;
         let TaskKind::Update { batch, .. } = task.work else {
             return None;
         };
         let rollback = state
-            .inventory().batch(batch)?
+            .inventory()
+            .batch(batch)?
             .items
             .get(&task.server()?)?
             .task
@@ -96,13 +101,23 @@ impl World {
     fn judge_update(&mut self, id: TaskId) -> Option<()> {
         let state = self.source.state();
         let write = (*self.judge.updates.get(&id)?)?;
-        let task = state.inventory().task(id).filter(|task| !task.has_done_no_harm())?;
-        let (TaskKind::Update { batch, .. }, Some(server)) =
-            (&task.work, task.server().and_then(|id| state.inventory().server(id)))
-        else {
+        let task = state
+            .inventory()
+            .task(id)
+            .filter(|task| !task.has_done_no_harm())?;
+        let (TaskKind::Update { batch, .. }, Some(server)) = (
+            &task.work,
+            task.server().and_then(|id| state.inventory().server(id)),
+        ) else {
             return None;
         };
-        let is_unreported = match &state.inventory().batch(*batch)?.items.get(&server.id)?.state {
+        let is_unreported = match &state
+            .inventory()
+            .batch(*batch)?
+            .items
+            .get(&server.id)?
+            .state
+        {
             BatchItemState::Running(_) => return None,
             BatchItemState::Failed(problem) => !["could not be rolled back", "was cancelled"]
                 .iter()

@@ -31,10 +31,14 @@ impl ChallengeTargets {
                 .map(|address| address.address)
                 .chain(server.forwards().map(|forwards| forwards.outside.address));
             addresses.any(|address| {
-                compute.networks().network_with(address).is_some_and(|network| {
-                    compute.networks().routing_of(network).is_routed
-                        && compute.networks().address_failover_of(network) == AddressFailover::No
-                })
+                compute
+                    .networks()
+                    .network_with(address)
+                    .is_some_and(|network| {
+                        compute.networks().routing_of(network).is_routed
+                            && compute.networks().address_failover_of(network)
+                                == AddressFailover::No
+                    })
             })
         };
         let hosts = match server.filter(|server| !has_unknown_entry_host(server)) {
@@ -44,8 +48,12 @@ impl ChallengeTargets {
                     .and_then(|forwards| compute.networks().forwarding_host(forwards)),
             ),
             None => compute
-                .inventory().engine_hosts()
-                .filter(|host| !compute.inventory().is_away(*host) && compute.inventory().capabilities_of(*host).is_ok())
+                .inventory()
+                .engine_hosts()
+                .filter(|host| {
+                    !compute.inventory().is_away(*host)
+                        && compute.inventory().capabilities_of(*host).is_ok()
+                })
                 .collect(),
         };
         Self {

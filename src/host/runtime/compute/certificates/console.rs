@@ -63,7 +63,8 @@ impl ConsoleCertificateTask {
         let views = self.engines.host.views();
         let console_certificates = views
             .compute
-            .networks().certificates()
+            .networks()
+            .certificates()
             .take_while(|certificate| has_keys && certificate.server.is_none());
         let wanted = BTreeMap::from_iter(console_certificates.filter_map(|certificate| {
             certificate

@@ -125,7 +125,8 @@ impl GuestCertificateTask {
         let now = host.clocks.now().monotonic;
         let running = views
             .compute
-            .networks().certificates()
+            .networks()
+            .certificates()
             .filter(|certificate| certificate.is_running());
         for (server, issued) in running
             .filter_map(|certificate| certificate.server.zip(certificate.record.issued.as_ref()))

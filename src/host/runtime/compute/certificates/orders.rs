@@ -67,9 +67,11 @@ impl CertificateOrderTask {
         let compute = &self.0.host.views().compute;
         let certificate = compute.networks().certificate_to_order(now)?;
         let is_foreign = |name: &&String| {
-            certificate
-                .server
-                .is_some_and(|server| compute.networks().is_name_of_another(name, &server.profile.customer))
+            certificate.server.is_some_and(|server| {
+                compute
+                    .networks()
+                    .is_name_of_another(name, &server.profile.customer)
+            })
         };
         Some(DueOrder {
             account: compute.networks().acme()?.clone(),
@@ -198,7 +200,8 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .networks().acme()
+            .networks()
+            .acme()
             .filter(|acme| acme.settings.directory == settings.directory)
             .cloned();
         let former = match former {

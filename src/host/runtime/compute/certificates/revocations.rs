@@ -85,7 +85,8 @@ impl RevocationTask {
             let views = self.engines.host.views();
             views
                 .compute
-                .networks().certificate_to_record(now)
+                .networks()
+                .certificate_to_record(now)
                 .map(|(subject, issued)| (subject, issued.clone()))
         };
         let Some((subject, issued)) = due else {

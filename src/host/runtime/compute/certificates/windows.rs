@@ -93,7 +93,8 @@ impl RenewalWindowTask {
         let settings = &views.compute.networks().acme()?.settings;
         let certificates = views
             .compute
-            .networks().certificates()
+            .networks()
+            .certificates()
             .filter_map(|certificate| certificate.record.issued.as_ref());
         let certificates = Vec::from_iter(
             certificates

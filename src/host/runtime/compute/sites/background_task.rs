@@ -83,7 +83,8 @@ impl SiteTask {
             Vec::from_iter(
                 views
                     .compute
-                    .sites().servers_sent_to(name)
+                    .sites()
+                    .servers_sent_to(name)
                     .iter()
                     .map(|id| views.compute.sites().report_for_sites(&views.accounts, *id)),
             )
@@ -166,7 +167,8 @@ impl BackgroundTask for SiteTask {
         let targets: Vec<(PairingId, String)> = {
             let compute = &self.engines.host.views().compute;
             let sites = compute
-                .sites().all()
+                .sites()
+                .all()
                 .map(|state| &state.site)
                 .filter(|site| site.policy().is_none());
             sites.map(|site| (site.id, site.name.clone())).collect()

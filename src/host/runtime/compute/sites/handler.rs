@@ -20,8 +20,8 @@ use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, S
 use log_format::ids::{PairingId, RecoveryPointId, ServerId, TaskId};
 use projections::copies::{MAX_OFFERS, quota_text};
 use projections::inventory::MAX_GRACE;
-use projections::lists::feeds::FeedEntries;
 use projections::lists::feeds;
+use projections::lists::feeds::FeedEntries;
 use projections::model::RemoteReport;
 use projections::servers::FoundRecoveryPoint;
 use projections::servers::plan::manifests::found_copy;
@@ -154,7 +154,8 @@ impl SiteHandler {
             .host
             .views()
             .compute
-            .sites().source_with_pairing(pairing)
+            .sites()
+            .source_with_pairing(pairing)
             .cloned()
     }
 
@@ -310,11 +311,13 @@ impl SiteHandler {
         let has_work = || {
             let compute = &host.views().compute;
             let mut stopped = compute
-                .failover().servers_taken_over_from(&site.name)
+                .failover()
+                .servers_taken_over_from(&site.name)
                 .filter(|server| !open_failbacks.contains(&server.id));
             stopped.any(|server| {
                 compute
-                    .sites().source_server(server.id)
+                    .sites()
+                    .source_server(server.id)
                     .is_some_and(|server| server.returning.is_some())
             })
         };
@@ -335,7 +338,8 @@ impl SiteHandler {
         Ok(host
             .views()
             .compute
-            .failover().servers_taken_over_from(&site.name)
+            .failover()
+            .servers_taken_over_from(&site.name)
             .map(|server| site.translate_server_id(server.id))
             .collect())
     }
@@ -353,7 +357,8 @@ impl SiteHandler {
         let changes = host
             .views()
             .compute
-            .sites().unrecorded_from_source(&site.name, reported);
+            .sites()
+            .unrecorded_from_source(&site.name, reported);
         for part in changes {
             self.engines
                 .report_remote(RemoteReport::ServersReported {
@@ -369,7 +374,8 @@ impl SiteHandler {
         let compute = &self.engines.host.views().compute;
         let policy = site.policy()?;
         let held_points = compute
-            .sites().servers_of_source(&site.name)
+            .sites()
+            .servers_of_source(&site.name)
             .flat_map(|(id, _)| compute.copies().held_points(id, policy));
         let points = held_points.map(|(point, held_until)| PointAtSite {
             server: site.translate_server_id(point.server),
@@ -378,7 +384,8 @@ impl SiteHandler {
             taken_at: point.taken_at,
             held_until,
             has_passed: compute
-                .copies().restore_test_of(point)
+                .copies()
+                .restore_test_of(point)
                 .map(|check| check.problem.is_none()),
         });
         let used_bytes = compute.copies().bytes_of_source(&site.name);
@@ -482,10 +489,12 @@ impl SiteHandler {
         self.engines.report_remote(offered).await?;
         let compute = &self.engines.host.views().compute;
         let source_server = compute
-            .sites().source_server(copy.server)
+            .sites()
+            .source_server(copy.server)
             .ok_or_else(|| invalid("it has not recorded the offer"))?;
         let existing_pool = compute
-            .sites().points_from_site(copy.server)
+            .sites()
+            .points_from_site(copy.server)
             .find(|point| point.id == copy.point)
             .map(|point| &point.place);
         let expected_pool = source_server
@@ -497,16 +506,16 @@ impl SiteHandler {
             unreachable_problem("another copy of this server has begun meanwhile")
         })?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
-        let limit =
-            compute
-                .copies().quota_left_of_source(&site.name)
-                .zip(quota)
-                .map(|(free_bytes, quota)| {
-                    (
-                        free_bytes,
-                        Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)),
-                    )
-                });
+        let limit = compute
+            .copies()
+            .quota_left_of_source(&site.name)
+            .zip(quota)
+            .map(|(free_bytes, quota)| {
+                (
+                    free_bytes,
+                    Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)),
+                )
+            });
         let request = transfer_of(
             EpochToken {
                 server: copy.server,
@@ -542,7 +551,8 @@ impl SiteHandler {
             .host
             .views()
             .compute
-            .sites().points_from_site(server)
+            .sites()
+            .points_from_site(server)
             .any(|recovery_point| recovery_point.id == point);
         let mut bytes = arrival.bytes;
         // An earlier attempt has left the snapshot in the pool, and its size must still be counted.
@@ -565,7 +575,8 @@ impl SiteHandler {
             .host
             .views()
             .compute
-            .copies().point_bypassed_by(server, arrival.base)
+            .copies()
+            .point_bypassed_by(server, arrival.base)
             .is_some();
         if has_bypassed && !is_recorded {
             self.engines
@@ -621,9 +632,13 @@ impl SiteHandler {
             }
             {
                 let compute = &self.engines.host.views().compute;
-                let server_with_snapshot = compute.inventory().server(server).filter(|local_server| {
-                    compute.inventory().point(server, point, &local_server.place).is_some()
-                });
+                let server_with_snapshot =
+                    compute.inventory().server(server).filter(|local_server| {
+                        compute
+                            .inventory()
+                            .point(server, point, &local_server.place)
+                            .is_some()
+                    });
                 if let Some(local_server) = server_with_snapshot {
                     return Ok(transfer_of(
                         EpochToken {

@@ -202,7 +202,14 @@ impl EngineHost {
             address,
         } = text.parse()?;
         let refuse = |detail: &str| Err(Problem::new(ProblemCode::Invalid, detail));
-        if self.host.views().compute.sites().source_with_pairing(id).is_some() {
+        if self
+            .host
+            .views()
+            .compute
+            .sites()
+            .source_with_pairing(id)
+            .is_some()
+        {
             return refuse(
                 "this invitation is this cluster's own; use it at the cluster that is to replicate here",
             );
@@ -216,7 +223,8 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .sites().all()
+            .sites()
+            .all()
             .find(|state| state.site.id == id)
             .map(|state| state.site.clone());
         if expected_id.is_none()

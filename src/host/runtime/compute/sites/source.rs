@@ -145,7 +145,8 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .sites().site(name)
+            .sites()
+            .site(name)
             .map(|state| state.site.clone());
         let connection_details = site.and_then(|site| match site.role {
             SiteRole::Target(address) => Some((address, site.id, site.key, site.pin?)),
@@ -174,7 +175,14 @@ impl EngineHost {
         offer: SiteRequest,
     ) -> Result<Transfer, Problem> {
         let target = self.site_target(site).await?;
-        if !self.host.views().compute.sites().returned_from(site).is_empty() {
+        if !self
+            .host
+            .views()
+            .compute
+            .sites()
+            .returned_from(site)
+            .is_empty()
+        {
             // The site accepts no replica of a server until it has learned of the server's
             // failback.
             self.poll_site(site).await?;
@@ -184,7 +192,8 @@ impl EngineHost {
             let views = self.host.views();
             views
                 .compute
-                .sites().report_for_sites(&views.accounts, transfer.epoch_token.server)
+                .sites()
+                .report_for_sites(&views.accounts, transfer.epoch_token.server)
         };
         self.exchange_server_states(site, vec![reported]).await?;
         let connect = || async {
@@ -250,7 +259,10 @@ impl EngineHost {
     pub(in crate::runtime::compute) async fn poll_site(&self, site: &str) -> Result<(), Problem> {
         let (open, done) = {
             let compute = &self.host.views().compute;
-            (compute.failover().failbacks_from(site), compute.sites().returned_from(site))
+            (
+                compute.failover().failbacks_from(site),
+                compute.sites().returned_from(site),
+            )
         };
         let request = SiteRequest::Status {
             open,
@@ -266,17 +278,21 @@ impl EngineHost {
         let problem = taken_over.as_ref().err().cloned();
         let (taken_over, has_changed) = {
             let compute = &self.host.views().compute;
-            let is_own =
-                |id: &ServerId| compute.inventory().server(*id).is_some() || compute.customers().keeps_id_on_undelete(*id);
+            let is_own = |id: &ServerId| {
+                compute.inventory().server(*id).is_some()
+                    || compute.customers().keeps_id_on_undelete(*id)
+            };
             let known_servers =
                 taken_over.map(|servers| Vec::from_iter(servers.into_iter().filter(is_own)));
             let has_nothing_to_record = known_servers == Ok(Vec::new())
                 && done.is_empty()
                 && compute
-                    .sites().site(site)
+                    .sites()
+                    .site(site)
                     .is_some_and(|state| state.problem.is_none())
                 && compute
-                    .inventory().servers()
+                    .inventory()
+                    .servers()
                     .all(|server| compute.sites().taken_over_by(server.id).is_none());
             (known_servers, !has_nothing_to_record)
         };
@@ -314,7 +330,8 @@ impl EngineHost {
             let compute = &self.host.views().compute;
             compute.inventory().servers().any(|server| {
                 compute
-                    .sites().taken_over_by(server.id)
+                    .sites()
+                    .taken_over_by(server.id)
                     .is_some_and(|takeover| takeover.site == site)
             })
         };
@@ -329,7 +346,8 @@ impl EngineHost {
             .host
             .views()
             .compute
-            .sites().unrecorded_from_site(site, &servers);
+            .sites()
+            .unrecorded_from_site(site, &servers);
         if !changes.is_empty() {
             drop(
                 self.report_remote(RemoteReport::PowerAtSite {

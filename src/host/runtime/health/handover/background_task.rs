@@ -114,14 +114,19 @@ impl HandoverTask {
                 .filter(|row| row.state == HostState::Active)
                 .map(|row| row.host);
             let others = active.filter(|host| {
-                *host != local_host && compute.inventory().host(*host).is_some() && !compute.inventory().is_away(*host)
+                *host != local_host
+                    && compute.inventory().host(*host).is_some()
+                    && !compute.inventory().is_away(*host)
             });
             phone_states.track_arrivals(compute, local_host, now);
             let arrived = copies.detect_arrivals(compute, local_host);
             let others = Vec::from_iter(others);
             let files = copies.due_requests(compute, local_host, &others, now);
-            let is_moving =
-                !arrived.is_empty() || compute.inventory().open_tasks().any(|task| task.changes_host());
+            let is_moving = !arrived.is_empty()
+                || compute
+                    .inventory()
+                    .open_tasks()
+                    .any(|task| task.changes_host());
             (
                 arrived,
                 phone_states.due(compute, local_host, &others, now),
@@ -208,7 +213,8 @@ impl HandoverTask {
                     .host
                     .views()
                     .compute
-                    .inventory().server(file_selection.server)
+                    .inventory()
+                    .server(file_selection.server)
                     .is_some_and(|server| server.place.host == local_host);
                 let stored = stores.store_response(peer, response).and_then(|()| {
                     if is_local_server {
@@ -236,7 +242,13 @@ impl HandoverTask {
         let servers = {
             let compute = &host.views().compute;
             let restorable = compute.customers().kept_servers().map(|kept| &kept.server);
-            BTreeSet::from_iter(compute.inventory().servers().chain(restorable).map(|server| server.id))
+            BTreeSet::from_iter(
+                compute
+                    .inventory()
+                    .servers()
+                    .chain(restorable)
+                    .map(|server| server.id),
+            )
         };
         let previous_servers = std::mem::replace(&mut self.known_servers, servers.clone());
         let is_full_prune =

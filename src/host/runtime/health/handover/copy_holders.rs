@@ -35,7 +35,8 @@ pub(super) fn poll_interval(
     server: &Server,
 ) -> Option<Duration> {
     let mut moves = compute
-        .inventory().open_tasks()
+        .inventory()
+        .open_tasks()
         .filter(|task| task.server() == Some(server.id) && task.changes_host());
     if server.place.host == local_host {
         None
@@ -43,7 +44,8 @@ pub(super) fn poll_interval(
         Some(REQUEST_INTERVAL_DURING_MOVE)
     } else {
         compute
-            .inventory().recoveries(server)
+            .inventory()
+            .recoveries(server)
             .any(|recovery| recovery.host == local_host)
             .then_some(REQUEST_INTERVAL)
     }
@@ -57,7 +59,12 @@ pub(super) fn is_copy_holder(compute: &Compute, host: HostId, server: &Server) -
         (server.id, host).hash(&mut hasher);
         hasher.finish()
     };
-    let sharing = || compute.inventory().sharing_hosts(server).map(|recovery| recovery.host);
+    let sharing = || {
+        compute
+            .inventory()
+            .sharing_hosts(server)
+            .map(|recovery| recovery.host)
+    };
     match poll_interval(compute, host, server) {
         Some(REQUEST_INTERVAL) if sharing().any(|host_id| host_id == host) => {
             sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_COPY_HOLDERS

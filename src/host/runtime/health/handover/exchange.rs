@@ -56,7 +56,8 @@ impl Stores {
         let compute = &self.host.views().compute;
         let holds_copy = |server| is_copy_holder(compute, self.host.identity.host, server);
         compute
-            .inventory().server(server)
+            .inventory()
+            .server(server)
             .is_some_and(|server| server.place.host == requester && !holds_copy(server))
     }
 
@@ -135,7 +136,15 @@ impl Stores {
     ) -> Option<FilesResponse> {
         let local_host = self.host.identity.host;
         let RecordingSettings { folder, .. } = self.recording_settings(*server)?;
-        let is_local_server = self.host.views().compute.inventory().server(*server)?.place.host == local_host;
+        let is_local_server = self
+            .host
+            .views()
+            .compute
+            .inventory()
+            .server(*server)?
+            .place
+            .host
+            == local_host;
         let remembered = lock(&self.copies).copied(*server);
         let store = self.sensors.calls.store();
         let store = store.as_ref()?;
@@ -197,7 +206,8 @@ impl Stores {
             .host
             .views()
             .compute
-            .inventory().server(response.server)
+            .inventory()
+            .server(response.server)
             .map(|server| server.place.host);
         let lost = Vec::from_iter(response.lacks.iter().filter(|missing_calls| {
             missing_calls.host != local_host && self.is_away_or_removed(missing_calls.host)

@@ -65,8 +65,10 @@ impl Copies {
         compute: &Compute,
         local_host: HostId,
     ) -> Vec<(ServerId, HostId)> {
-        self.servers.retain(|id, _| compute.inventory().server(*id).is_some());
-        self.copied.retain(|id, _| compute.inventory().server(*id).is_some());
+        self.servers
+            .retain(|id, _| compute.inventory().server(*id).is_some());
+        self.copied
+            .retain(|id, _| compute.inventory().server(*id).is_some());
         let mut arrived = Vec::new();
         for server in compute.inventory().servers() {
             let entry = self

@@ -101,7 +101,8 @@ impl PhoneStateCache {
     pub(super) fn track_arrivals(&mut self, compute: &Compute, local_host: HostId, now: Duration) {
         let local_servers = || {
             compute
-                .inventory().servers()
+                .inventory()
+                .servers()
                 .filter(|server| server.place.host == local_host)
         };
         let is_new = |server: &&Server| {

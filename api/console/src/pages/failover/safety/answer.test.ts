@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import source from '../../../../../../projections/src/readiness.rs?raw';
+import source from '../../../../../../projections/src/alerts/readiness_report.rs?raw';
 import { safety as german } from '../../../words/de/failover/safety';
 import type { Gap, HostReadiness, Readiness, Survival } from '../../compute/dto';
 import {
