@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes src/numbering/emergency.txt from the data in the crate phonenumber, which does not compile its short numbers in.
+"""Writes sensors/numbering/emergency.txt from the data in the crate phonenumber, which does not compile its short numbers in.
 
 Run it after each update of that crate.
 """
@@ -32,7 +32,7 @@ def emergency_numbers(territory: ElementTree.Element) -> list[str]:
 def main() -> None:
     territories = ElementTree.parse(crate_folder() / "assets/ShortNumberMetadata.xml").iter("territory")
     lines = [" ".join([territory.attrib["id"], *emergency_numbers(territory)]) for territory in territories]
-    (ROOT / "src/numbering/emergency.txt").write_text("\n".join([HEADING, *lines, ""]))
+    (ROOT / "sensors/numbering/emergency.txt").write_text("\n".join([HEADING, *lines, ""]))
 
 
 if __name__ == "__main__":

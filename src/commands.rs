@@ -39,11 +39,11 @@ use std::process::ExitCode;
 
 use ::bench::{bench, demo};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use cli::{
-    Failure, access, address, alerts, attacks, check, cluster, compute, customer, feeds, geo,
-    history, license, lists, mail, notifications, output, partners, projections, role, selftest,
-    settings, setup, status, token, top, user,
-};
+use cli::access::{explain as access, role, token, user};
+use cli::cluster::{check, history, license, projections, status};
+use cli::mail::notifications;
+use cli::protection::{address, attacks, feeds, geo, lists, partners, selftest, settings, top};
+use cli::{Failure, alerts, cluster, customers as customer, mail, output, setup};
 use log_format::event::AddressList;
 use palisade::runtime;
 
@@ -88,9 +88,9 @@ enum Command {
     /// The answer assumes that one host fails at a time. The exit code is 1 if there is a gap. To
     /// exempt a test server, run `palisade server set NAME --copy-every off --exclude-from-backup
     /// always`.
-    Readiness(compute::readiness::Arguments),
+    Readiness(cli::failover::readiness::Arguments),
     /// List and trace calls, and choose how long they are kept
-    Calls(compute::calls::Arguments),
+    Calls(cli::servers::calls::Arguments),
     /// List attacks, the newest first
     Attacks(attacks::Arguments),
     /// Show who attacks most, who is attacked most, and from where
@@ -98,7 +98,7 @@ enum Command {
     /// Show what happened to an address, a server, a customer or a host, and why
     History(history::Arguments),
     /// List when servers were down, for how long, and why
-    Outages(compute::outages::Arguments),
+    Outages(cli::failover::outages::Arguments),
     /// Find attacks in capture files
     Capture(capture::Arguments),
     /// Read a host's log
@@ -148,36 +148,36 @@ enum Command {
     Explain(explain::Arguments),
     /// Add, run, clone, move and export virtual servers
     #[command(subcommand)]
-    Server(compute::server::Command),
+    Server(cli::servers::server::Command),
     /// Prepare a host for virtual servers, and list, grow, adopt and remove pools
     #[command(subcommand)]
-    Storage(compute::storage::Command),
+    Storage(cli::servers::storage::Command),
     /// Show the hosts' memory for servers, and set how far it may be overcommitted
     #[command(subcommand)]
-    Capacity(compute::quotas::Capacity),
+    Capacity(cli::customers::quotas::Capacity),
     /// Manage the networks of virtual servers
     #[command(subcommand)]
-    Network(compute::network::Command),
+    Network(cli::networks::network::Command),
     /// Get certificates for the console and for telephone systems
     #[command(subcommand)]
-    Certificate(compute::certificate::Command),
+    Certificate(cli::networks::certificate::Command),
     /// Manage the images from which containers are made
     #[command(subcommand)]
-    Image(compute::image::Command),
+    Image(cli::servers::image::Command),
     /// List the templates of virtual servers
     #[command(subcommand)]
-    Template(compute::storage::Templates),
+    Template(cli::servers::storage::Templates),
     /// Keep recovery points of virtual servers on other hosts, or at a site
     #[command(subcommand)]
-    Replication(compute::replication::Command),
+    Replication(cli::copies::replication::Command),
     /// Pair with another cluster that keeps replicas and can take over alone
     #[command(subcommand)]
-    Site(compute::site::Command),
+    Site(cli::sites::Command),
     /// Back virtual servers up, and restore them
     #[command(subcommand)]
-    Backup(compute::backup::Command),
+    Backup(cli::copies::backup::Command),
     /// List the tasks that create, replicate and move virtual servers, or cancel one
-    Tasks(compute::tasks::Arguments),
+    Tasks(cli::tasks::Arguments),
     /// Show or change the cluster's settings
     #[command(subcommand)]
     Settings(settings::Command),
@@ -214,7 +214,7 @@ enum Command {
     /// stopped. Each backup and each labelled snapshot counts at its full size. Divide GiB hours by
     /// the hours of the month to get the average in GiB. A month is closed at most two hours after
     /// its end, and never changes afterwards.
-    Usage(compute::usage::Arguments),
+    Usage(cli::customers::usage::Arguments),
     /// Manage roles: what users may do
     #[command(subcommand)]
     Role(role::Command),
@@ -347,12 +347,12 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Engines(arguments) => engines::run(&arguments),
         Command::Registrar => engines::run_registrar(),
         Command::Status(arguments) => status::run(&arguments),
-        Command::Readiness(arguments) => compute::readiness::run(&arguments),
-        Command::Calls(arguments) => compute::calls::run(&arguments),
+        Command::Readiness(arguments) => cli::failover::readiness::run(&arguments),
+        Command::Calls(arguments) => cli::servers::calls::run(&arguments),
         Command::Attacks(arguments) => attacks::run(&arguments),
         Command::Top(arguments) => top::run(&arguments),
         Command::History(arguments) => history::run(&arguments),
-        Command::Outages(arguments) => compute::outages::run(&arguments),
+        Command::Outages(arguments) => cli::failover::outages::run(&arguments),
         Command::Capture(arguments) => capture::run(&arguments),
         Command::Log(command) => log::run(&command),
         Command::Replay(arguments) => replay::run(&arguments),
@@ -371,17 +371,17 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Alerts(arguments) => alerts::run(&arguments),
         Command::Partners(command) => partners::run(&command),
         Command::Explain(arguments) => explain::run(&arguments),
-        Command::Server(command) => compute::server::run(&command),
-        Command::Storage(command) => compute::storage::run(&command),
-        Command::Capacity(command) => compute::quotas::run_capacity(&command),
-        Command::Network(command) => compute::network::run(&command),
-        Command::Certificate(command) => compute::certificate::run(&command),
-        Command::Image(command) => compute::image::run(&command),
-        Command::Template(command) => compute::storage::run_templates(&command),
-        Command::Replication(command) => compute::replication::run(&command),
-        Command::Site(command) => compute::site::run(&command),
-        Command::Backup(command) => compute::backup::run(&command),
-        Command::Tasks(arguments) => compute::tasks::run(&arguments),
+        Command::Server(command) => cli::servers::server::run(&command),
+        Command::Storage(command) => cli::servers::storage::run(&command),
+        Command::Capacity(command) => cli::customers::quotas::run_capacity(&command),
+        Command::Network(command) => cli::networks::network::run(&command),
+        Command::Certificate(command) => cli::networks::certificate::run(&command),
+        Command::Image(command) => cli::servers::image::run(&command),
+        Command::Template(command) => cli::servers::storage::run_templates(&command),
+        Command::Replication(command) => cli::copies::replication::run(&command),
+        Command::Site(command) => cli::sites::run(&command),
+        Command::Backup(command) => cli::copies::backup::run(&command),
+        Command::Tasks(arguments) => cli::tasks::run(&arguments),
         Command::Settings(command) => settings::run(&command),
         Command::Mail(command) => mail::run(&command),
         Command::Notifications(command) => notifications::run(&command),
@@ -391,7 +391,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Recover(arguments) => recover::run(&arguments),
         Command::User(command) => user::run(&command),
         Command::Customer(command) => customer::run(&command),
-        Command::Usage(arguments) => compute::usage::run(&arguments),
+        Command::Usage(arguments) => cli::customers::usage::run(&arguments),
         Command::Role(command) => role::run(&command),
         Command::Token(command) => token::run(&command),
         Command::Access(command) => access::run(&command),

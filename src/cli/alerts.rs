@@ -5,9 +5,9 @@ use api_types::compute::format_seconds;
 use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
-use super::address::seconds;
 use super::client::parse_non_empty;
 use super::print::{escape_for_terminal, format_time_or_never};
+use super::protection::address::seconds;
 use super::table::all_pages;
 use super::{Failure, Format, Host, Received, output, requests};
 

@@ -5,6 +5,12 @@
     reason = "the command line is a shell: it draws an identity"
 )]
 
+pub mod check;
+pub mod history;
+pub mod license;
+pub mod projections;
+pub mod status;
+
 mod alone;
 mod authority;
 pub mod hosts;
@@ -14,20 +20,21 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ::projections::common::moment;
 use api_types::Time;
 use api_types::cluster::{self, Cluster};
 use clap::{Args, Subcommand};
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
 use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
-use projections::common::moment;
 use serde::Serialize;
 
 pub use self::membership::enrol;
 pub(crate) use self::membership::{MAX_INVITED, invite};
 use super::print::{format_time_or_never, or_dash};
+use super::protection::selftest;
 use super::table::Table;
-use super::{Failure, Format, Host, Received, output, requests, selftest};
+use super::{Failure, Format, Host, Received, output, requests};
 
 const HOSTS: Table<cluster::Host, 9> = Table {
     headings: [

@@ -1,57 +1,8 @@
-//! The commands for servers, and their shared helpers for requests and formatting.
+//! Helpers for requests and formatting, which the commands about servers share.
 //!
-//! Each subject has a submodule with its arguments and a `run` function. Most changes start a task
-//! at the host; `tasks` waits for it unless `--no-wait` is given.
+//! Most changes start a task at the host; `tasks` waits for it unless `--no-wait` is given.
 
-mod addresses;
-pub(crate) mod adoption;
-mod archives;
-pub mod backup;
-pub mod balance;
-pub mod calls;
-pub mod ceph;
-pub mod certificate;
-mod copy;
-pub mod customer_list;
-pub mod customer_protection;
-pub mod customers;
-pub(crate) mod datasets;
-pub mod deleted;
-mod display;
-pub mod drain;
-mod exec;
-mod failover;
-mod forwards;
-mod health;
-pub mod host_usage;
-mod idle;
-pub mod image;
-mod limits;
-mod listing;
-mod logs;
-pub mod metrics;
-mod move_warnings;
-mod multiple_servers;
-pub mod network;
-pub mod outages;
-mod ports;
-mod power;
-pub mod quotas;
-pub mod readiness;
-pub mod replication;
-mod safety;
-mod schedule;
-pub mod server;
-mod service;
-pub mod site;
-mod snapshots;
-pub mod storage;
-mod switch;
-pub mod tasks;
-mod test_call;
-mod updates;
-pub mod usage;
-mod whole_host;
+pub(crate) mod display;
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -77,9 +28,9 @@ use crate::client::ChangeRequest;
 pub struct List {
     /// Output format
     #[arg(long, default_value = "text")]
-    format: Format,
+    pub(crate) format: Format,
     #[command(flatten)]
-    host: Host,
+    pub(crate) host: Host,
 }
 
 /// The arguments of a command that acts on one named object, such as a server, network or job.
@@ -87,13 +38,13 @@ pub struct List {
 pub struct NameArguments {
     /// The name of the server
     #[arg(value_parser = parse_non_empty)]
-    name: String,
+    pub(crate) name: String,
     #[command(flatten)]
-    host: Host,
+    pub(crate) host: Host,
 }
 
 /// The query of a request, with the parameters that have a value.
-fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
+pub(crate) fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
     let given = parameters
         .iter()
         .filter_map(|(name, value)| Some(format!("{name}={}", percent_encoded((*value)?))));
@@ -101,7 +52,7 @@ fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
 }
 
 /// Formats parameters to append to a query: empty, or beginning with `&`.
-fn appended_parameters(parameters: &[(&str, Option<&str>)]) -> String {
+pub(crate) fn appended_parameters(parameters: &[(&str, Option<&str>)]) -> String {
     let query = query_string(parameters);
     if query.is_empty() {
         query
@@ -111,14 +62,14 @@ fn appended_parameters(parameters: &[(&str, Option<&str>)]) -> String {
 }
 
 /// What `--sort` and `--reverse` append to a query.
-fn sort_parameter(key: Option<&str>, is_reversed: bool) -> String {
+pub(crate) fn sort_parameter(key: Option<&str>, is_reversed: bool) -> String {
     let reversed = is_reversed.then(|| format!("-{}", key.unwrap_or("name")));
     appended_parameters(&[("sort", reversed.as_deref().or(key))])
 }
 
 /// Concatenates the lists for the servers in `--servers`, or fetches the list for all servers.
 /// `get` appends its argument to its query.
-fn list_for_servers<T>(
+pub(crate) fn list_for_servers<T>(
     names: &[String],
     get: impl Fn(&str) -> Result<Vec<T>, Failure>,
 ) -> Result<Vec<T>, Failure> {
@@ -143,38 +94,42 @@ pub(crate) fn get_items<T: DeserializeOwned>(host: &Host, path: &str) -> Result<
 /// An answer split into its `items`, which are printed as JSON, and all its other fields in `rest`.
 #[derive(Deserialize)]
 #[serde(bound = "T: DeserializeOwned, R: DeserializeOwned")]
-struct WithItems<T, R> {
-    items: Vec<Received<T>>,
+pub(crate) struct WithItems<T, R> {
+    pub(crate) items: Vec<Received<T>>,
     #[serde(flatten)]
-    rest: R,
+    pub(crate) rest: R,
 }
 
 /// Sends a change whose answer the command does not read.
-fn submit(host: &Host, request: &ChangeRequest, form: &impl Serialize) -> Result<(), Failure> {
+pub(crate) fn submit(
+    host: &Host,
+    request: &ChangeRequest,
+    form: &impl Serialize,
+) -> Result<(), Failure> {
     send::<IgnoredAny>(host, request, form).map(drop)
 }
 
 /// Sends a change without a body, and ignores the answer.
-fn submit_empty(host: &Host, request: &ChangeRequest) -> Result<(), Failure> {
+pub(crate) fn submit_empty(host: &Host, request: &ChangeRequest) -> Result<(), Failure> {
     send_empty::<IgnoredAny>(host, request).map(drop)
 }
 
 /// Converts an option's text into the type that the request uses for it.
-fn parse_word<T: for<'a> From<&'a str>>(text: &Option<String>) -> Option<T> {
+pub(crate) fn parse_word<T: for<'a> From<&'a str>>(text: &Option<String>) -> Option<T> {
     text.as_deref().map(T::from)
 }
 
 /// The value of an option that takes `on` or `off`.
-fn is_on(text: &Option<String>) -> Option<bool> {
+pub(crate) fn is_on(text: &Option<String>) -> Option<bool> {
     text.as_ref().map(|text| text == "on")
 }
 
 /// The value of an option that also takes the word `default`, which is `None`.
 #[derive(Clone, Copy, PartialEq)]
-struct Amount<T>(Option<T>);
+pub(crate) struct Amount<T>(pub(crate) Option<T>);
 
 impl Amount<u64> {
-    fn size(text: &str) -> Result<Self, String> {
+    pub(crate) fn size(text: &str) -> Result<Self, String> {
         (text != "default")
             .then(|| parse_size_or_zero(text))
             .transpose()
@@ -183,7 +138,7 @@ impl Amount<u64> {
 }
 
 impl<T: FromStr> Amount<T> {
-    fn number(text: &str) -> Result<Self, &'static str> {
+    pub(crate) fn number(text: &str) -> Result<Self, &'static str> {
         let number = (text != "default").then(|| text.trim().parse()).transpose();
         number
             .map(Self)
@@ -192,7 +147,7 @@ impl<T: FromStr> Amount<T> {
 }
 
 /// Reads a size, or a 0 without a unit.
-fn parse_size_or_zero(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_size_or_zero(text: &str) -> Result<u64, String> {
     if text.trim() == "0" {
         Ok(0)
     } else {
@@ -201,7 +156,7 @@ fn parse_size_or_zero(text: &str) -> Result<u64, String> {
 }
 
 /// Reads a size such as `512M` or `1.5GiB`, in powers of 1024.
-fn parse_size(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_size(text: &str) -> Result<u64, String> {
     let text = text.trim();
     let (number, unit) = text.split_at(
         text.find(|letter: char| letter.is_alphabetic())
@@ -228,11 +183,11 @@ fn parse_size(text: &str) -> Result<u64, String> {
 }
 
 /// Formats a byte count with its unit; `None` gives an empty string.
-fn format_optional_bytes(count: Option<u64>) -> String {
+pub(crate) fn format_optional_bytes(count: Option<u64>) -> String {
     count.map(format_bytes).unwrap_or_default()
 }
 
-fn format_millis(millis: u64) -> String {
+pub(crate) fn format_millis(millis: u64) -> String {
     if millis < 10_000 {
         format!("{:.1} s", millis as f64 / 1_000.0)
     } else {
@@ -240,33 +195,33 @@ fn format_millis(millis: u64) -> String {
     }
 }
 
-fn format_time(Time(at): &Time) -> String {
+pub(crate) fn format_time(Time(at): &Time) -> String {
     Timestamp::parse(at).map_or_else(|| "never".to_owned(), moment)
 }
 
 /// Makes an optional string from the API safe to print; `None` gives an empty string.
-fn text_or_empty(text: Option<&impl Display>) -> String {
+pub(crate) fn text_or_empty(text: Option<&impl Display>) -> String {
     text.map(|text| escape_for_terminal(&text.to_string()))
         .unwrap_or_default()
 }
 
 /// Turns a word of the API such as `too_late` into `too late`.
-fn underscores_to_spaces(word: &impl Display) -> String {
+pub(crate) fn underscores_to_spaces(word: &impl Display) -> String {
     escape_for_terminal(&word.to_string()).replace('_', " ")
 }
 
 /// The description of a problem, safe to print; `None` gives an empty string.
-fn problem_text(problem: Option<&ServerProblem>) -> String {
+pub(crate) fn problem_text(problem: Option<&ServerProblem>) -> String {
     text_or_empty(problem.map(|problem| &problem.detail))
 }
 
 /// The first 8 characters of an id, which is the form shown to users.
-fn short_id(id: &str) -> String {
+pub(crate) fn short_id(id: &str) -> String {
     format!("{id:.8}")
 }
 
 /// Formats a missing prerequisite with the command that installs it.
-fn format_missing_prerequisite(Lack { what, remedy, .. }: &Lack) -> String {
+pub(crate) fn format_missing_prerequisite(Lack { what, remedy, .. }: &Lack) -> String {
     format!(
         "{}; run `{}`",
         escape_for_terminal(what),
@@ -275,7 +230,7 @@ fn format_missing_prerequisite(Lack { what, remedy, .. }: &Lack) -> String {
 }
 
 /// Prints names and values in two columns, and skips rows whose value is empty.
-fn print_name_value_rows(facts: &[(&str, String)]) {
+pub(crate) fn print_name_value_rows(facts: &[(&str, String)]) {
     let width = facts
         .iter()
         .filter(|(_, value)| !value.is_empty())

@@ -1,5 +1,7 @@
 //! `palisade mail`: the mail server, tests of it, and the outbox.
 
+pub mod notifications;
+
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;

@@ -33,9 +33,10 @@ pub(crate) use self::answers::Invitation;
 pub use self::arguments::Arguments;
 use self::identity::Identity;
 use self::prompter::Prompter;
+use super::cluster::check;
 use super::finding::{Health, print_findings};
 use super::host::DEFAULT_CONFIG_PATH;
-use super::{Failure, Format, Host, check, cluster, output, print, requests};
+use super::{Failure, Format, Host, cluster, output, print, requests};
 
 /// The marker of an unfinished setup. It exists from when a new host's first file is written until
 /// setup has printed its last line.

@@ -9,7 +9,7 @@ use projections::common::times::{DAY, NotATime, Span};
 use projections::common::{moment, times};
 
 use super::Failure;
-use super::address::seconds;
+use super::protection::address::seconds;
 
 const FORMS: &str = "yesterday, 2h (ago), 2026-01-02 or \"2026-01-02 03:04:05 UTC\"";
 

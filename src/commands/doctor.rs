@@ -23,10 +23,11 @@ use api_types::cluster::{
 };
 use api_types::protection::{FirewallSettings, TestOutcome};
 use clap::Args;
-use cli::cluster::format_duration;
+use cli::cluster::{check, format_duration};
 use cli::finding::{Finding, Health, print_findings};
 use cli::print::counted;
-use cli::{Answer, Client, Failure, Format, block_on, check, requests, selftest};
+use cli::protection::selftest;
+use cli::{Answer, Client, Failure, Format, block_on, requests};
 use config::secret_files::SecretFiles;
 use config::{Config, FirewallConfig};
 use log_format::time::Timestamp;
@@ -106,7 +107,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         findings.extend(hosts.iter().filter_map(|host| alert_finding(host, kind)));
     }
     findings.extend(config.iter().flat_map(host_fault_findings));
-    findings.extend(config.iter().flat_map(cli::compute::ceph::findings));
+    findings.extend(config.iter().flat_map(cli::servers::ceph::findings));
     findings.extend(config.as_ref().and_then(webhook_finding));
     findings.extend(config.as_ref().and_then(mail_finding));
     let listen = config

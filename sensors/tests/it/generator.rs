@@ -26,7 +26,7 @@ use crate::playback::verdicts_of;
     dead_code,
     reason = "the benchmark that it belongs to writes files too"
 )]
-#[path = "../../../src/bench/bench/generator/mod.rs"]
+#[path = "../../../src/demo/bench/bench/generator/mod.rs"]
 mod traffic;
 
 use traffic::{Generator, Settings};

@@ -4,7 +4,9 @@ use clap::Subcommand;
 
 use super::{alone, membership};
 use crate::Failure;
-use crate::compute::{List, balance, drain, host_usage, metrics};
+use crate::compute::List;
+use crate::failover::{balance, drain};
+use crate::servers::{host_usage, metrics};
 
 #[derive(Subcommand)]
 pub enum Command {

@@ -10,7 +10,6 @@ use api_types::compute::{
 };
 use engine_protocol::format_bytes;
 
-use super::tasks::poll;
 use super::{
     format_millis, format_missing_prerequisite, format_optional_bytes, format_seconds, format_time,
     print_name_value_rows, problem_text, short_id, text_or_empty,
@@ -18,12 +17,13 @@ use super::{
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
+use crate::tasks::poll;
 use crate::{Failure, Format, Host, output};
 
 /// How long a command waits for a started server to answer.
 const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(15);
 
-pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
+pub(crate) const SERVER_TABLE: Table<Server, 12> = Table {
     headings: [
         "NAME",
         "STATE",
@@ -50,7 +50,7 @@ pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
             format_addresses(all_addresses(server)),
             text_or_empty(server.mac.as_ref()),
             format_bytes(server.memory_bytes),
-            super::service::phones_cell(&server.service),
+            crate::servers::service::phones_cell(&server.service),
             server
                 .service
                 .calls
@@ -64,7 +64,7 @@ pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
     empty: "no virtual servers; `palisade server add NAME` makes one",
 };
 
-pub(super) const POINT_TABLE: Table<Point, 9> = Table {
+pub(crate) const POINT_TABLE: Table<Point, 9> = Table {
     headings: [
         "POINT",
         "SERVER",
@@ -163,7 +163,7 @@ fn all_addresses(server: &Server) -> impl Iterator<Item = &String> {
 }
 
 /// Joins a server's addresses for one table cell.
-pub(super) fn format_addresses<'a>(addresses: impl Iterator<Item = &'a String>) -> String {
+pub(crate) fn format_addresses<'a>(addresses: impl Iterator<Item = &'a String>) -> String {
     Vec::from_iter(addresses.map(|address| escape_for_terminal(address))).join(",")
 }
 
@@ -234,7 +234,7 @@ fn format_recovery_age(recovery: &ServerRecovery) -> String {
 }
 
 /// Formats the age of a server's newest recovery point, with the highest acceptable age.
-pub(super) fn format_recovery_status(recovery: &ServerRecovery) -> String {
+pub(crate) fn format_recovery_status(recovery: &ServerRecovery) -> String {
     let goal = recovery
         .goal_seconds
         .map(|goal| format!(" (goal: {})", format_seconds(goal)));
@@ -251,7 +251,7 @@ pub(super) fn format_recovery_status(recovery: &ServerRecovery) -> String {
 }
 
 /// The hosts that get a server's next copies; `None` if no job replicates it.
-pub(super) fn format_replica_hosts(server: &Server) -> Option<String> {
+pub(crate) fn format_replica_hosts(server: &Server) -> Option<String> {
     let hosts = Vec::from_iter(
         server
             .recovery
@@ -277,7 +277,7 @@ fn format_takeover(server: &Server) -> String {
     })
 }
 
-pub(super) fn format_stop(stop: &ServerStop) -> String {
+pub(crate) fn format_stop(stop: &ServerStop) -> String {
     if stop.graceful {
         format!("gracefully in {}", format_millis(stop.took_ms))
     } else {
@@ -286,7 +286,7 @@ pub(super) fn format_stop(stop: &ServerStop) -> String {
 }
 
 /// Formats a server's configured MAC address, and the address in use if that differs.
-pub(super) fn format_mac(server: &Server) -> String {
+pub(crate) fn format_mac(server: &Server) -> String {
     let mac = text_or_empty(server.mac.as_ref());
     match &server.running_mac {
         Some(running) if server.running_mac != server.mac => {
@@ -337,7 +337,7 @@ fn replication_and_backup_rows(server: &Server) -> Vec<(&str, String)> {
     ]
 }
 
-pub(super) fn print_server_details(
+pub(crate) fn print_server_details(
     details: &ServerWithUsage,
     visits: Option<&ServerPortVisits>,
     test_calls: Vec<(&'static str, String)>,
@@ -469,14 +469,14 @@ pub(super) fn print_server_details(
     print_name_value_rows(
         &[
             identity_rows,
-            super::service::rows(server),
+            crate::servers::service::rows(server),
             test_calls,
             placement_rows,
             network_rows(server),
-            super::ports::rows(server, visits),
-            super::limits::rows(server),
+            crate::networks::ports::rows(server, visits),
+            crate::customers::limits::rows(server),
             setting_rows,
-            super::safety::rows(server, survival.as_ref()),
+            crate::copies::safety::rows(server, survival.as_ref()),
             replication_and_backup_rows(server),
         ]
         .concat(),
@@ -496,7 +496,7 @@ pub(super) fn print_server_details(
     clippy::disallowed_methods,
     reason = "the command line is a shell, and waits by its own clock"
 )]
-pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Failure> {
+pub(crate) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Failure> {
     let booted_at = OnceCell::new();
     let status_while_waiting = |server: &Server| {
         let is_in_transition = match server.state {
@@ -553,7 +553,7 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
 
 /// Waits until a running container has its new addresses and options. The returned flag is false
 /// for a running virtual machine, which gets them at its next start.
-pub(super) fn wait_until_changes_applied(
+pub(crate) fn wait_until_changes_applied(
     host: &Host,
     name: &str,
 ) -> Result<(Server, bool), Failure> {
@@ -573,7 +573,7 @@ pub(super) fn wait_until_changes_applied(
 
 /// After a task has completed, waits until its server runs or is stopped, and prints the server's
 /// host and addresses.
-pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Failure> {
+pub(crate) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Failure> {
     let server = wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
     println!("{}", format_location(&server));
     if let Some(unreachable) = &server.unreachable {
@@ -605,7 +605,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
         );
     }
     if task.kind == TaskKind::Create {
-        super::ports::print_if_all_closed(&server);
+        crate::networks::ports::print_if_all_closed(&server);
     }
     if task.awaits_phones
         && server
@@ -626,7 +626,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
     Ok(())
 }
 
-pub(super) fn format_location(server: &Server) -> String {
+pub(crate) fn format_location(server: &Server) -> String {
     let (verb, caveat) = match server.state {
         ServerState::Running => ("runs", ""),
         ServerState::Starting => ("starts", "; it has not answered yet"),
@@ -664,7 +664,7 @@ pub(super) fn format_location(server: &Server) -> String {
 }
 
 /// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.
-pub(super) fn print_server_list(
+pub(crate) fn print_server_list(
     servers: &[Received<Server>],
     missing: Option<&Lack>,
     format: Format,

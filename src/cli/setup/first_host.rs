@@ -20,12 +20,12 @@ use super::prompter::{
     INPUT_ENDED, MAX_TRIES, Prompter, ask, invalid_option, too_many_wrong_answers,
 };
 use super::{Outcome, answers, machine};
-use crate::compute::datasets::env_file;
 use crate::compute::get_items;
-use crate::compute::tasks::wait_until_task_ends;
+use crate::copies::datasets::env_file;
 use crate::print::{escape_for_terminal, or_dash};
 use crate::requests::{get, send, send_empty};
 use crate::table::all_pages;
+use crate::tasks::wait_until_task_ends;
 use crate::{Failure, Host, secret};
 
 const NETWORK: &str = "VOICE";

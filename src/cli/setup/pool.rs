@@ -16,11 +16,11 @@ use super::arguments::{SetupOptions, unless_none};
 use super::disks::Disk;
 use super::prompter::Prompter;
 use super::{Outcome, answers, machine};
-use crate::compute::adoption::adopt_after_reinstall;
 use crate::compute::get_items;
-use crate::compute::storage::ensure_engine_service_runs;
-use crate::compute::tasks::wait_until_task_ends;
 use crate::print::escape_for_terminal;
+use crate::servers::adoption::adopt_after_reinstall;
+use crate::servers::storage::ensure_engine_service_runs;
+use crate::tasks::wait_until_task_ends;
 use crate::{Failure, Host, requests};
 
 const MOUNT: &str = "/srv/palisade";

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use api_types::compute::CallRecord;
 use calls::CapturedCalls;
-use cli::compute::calls::CALL_TABLE;
+use cli::servers::calls::CALL_TABLE;
 use cli::{Failure, Format, output};
 use sensors::signalling::Tap;
 

@@ -1,6 +1,6 @@
 //! Unpacks any bytes as `server cp` does, twice into one destination. The tests call it too.
 
-#[path = "../../../src/cli/compute/copy/staging.rs"]
+#[path = "../../../src/cli/servers/copy/staging.rs"]
 mod staging;
 
 use std::fs;

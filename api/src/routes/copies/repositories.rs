@@ -33,7 +33,7 @@ pub(in crate::routes) const ROUTES: &[Binding] = &[
 const MAX_SECRET_BYTES: usize = 16 << 10;
 
 /// What a request says about a new repository.
-pub(super) struct NewRepository {
+pub(in crate::routes) struct NewRepository {
     pub(in crate::routes) location: String,
     pub(in crate::routes) password: Option<String>,
     pub(in crate::routes) variables: BTreeMap<String, String>,
