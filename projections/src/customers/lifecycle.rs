@@ -159,7 +159,7 @@ impl Rules<'_> {
     }
 
     /// The suspended customer for which an event would start a server.
-    pub(crate) fn suspended_customer_of_start<'e>(self, event: &'e Event) -> Option<&'e String> {
+    pub(crate) fn suspended_customer_of_start(self, event: &Event) -> Option<&String> {
         let Event::Compute(event) = event else {
             return None;
         };
