@@ -1,9 +1,9 @@
 //! The only interface between the API and the rest of the host: [`Submit`] for commands, [`Reads`]
 //! for everything shown.
 //!
-//! The API writes nothing and keeps nothing but login sessions (ARCHITECTURE.md, invariant 8). The
-//! host process implements both traits; the tests implement them over the real `decide` and the
-//! real read models.
+//! The API writes nothing and keeps nothing but login sessions (invariant 1). The host process
+//! implements both traits; the tests implement them over the real `decide` and the real read
+//! models.
 
 mod audit;
 mod background_tasks;

@@ -1,4 +1,4 @@
-//! Packages use each other as ARCHITECTURE.md allows, and some dependencies in one place only.
+//! Packages use each other as `ALLOWED` says, and some dependencies in one place only.
 
 #![cfg(test)]
 #![expect(
@@ -157,7 +157,7 @@ fn violations(graph: &Graph) -> Vec<String> {
     for (from, dependencies) in graph {
         let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| name == from) else {
             found.push(format!(
-                "{from} is a crate that ARCHITECTURE.md does not know"
+                "{from} is a package that ALLOWED does not list"
             ));
             continue;
         };
@@ -198,7 +198,7 @@ fn a_forbidden_edge_is_found() {
         [
             "projections may not depend on consensus",
             "sensors may not use warp",
-            "shortcuts is a crate that ARCHITECTURE.md does not know",
+            "shortcuts is a package that ALLOWED does not list",
         ]
     );
 }
