@@ -113,7 +113,7 @@ fn event(
             Class::Attack => EventClass::Attack,
         },
         observed_at: (*observed_at).into(),
-        sentence: views.hosts.describe(event),
+        sentence: projections::audit::describe_event(&views.hosts, event),
         subjects: unique_subjects
             .take(MAX_EVENT_FIELDS)
             .map(|event_subject| subject(event_subject, views))

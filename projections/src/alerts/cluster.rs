@@ -21,27 +21,28 @@ pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {
         .then(|| AlertTarget::cluster().alert(AlertKind::NoLeader, text, remedy))
 }
 
-impl ClusterView {
-    /// The alert `no-leader` as this host sends it. The alert lists the missing hosts, since this
-    /// host may be the one that is cut off.
-    pub fn no_leader_alert(&self) -> Option<Alert> {
-        let alert = no_leader(self)?;
-        let this_host = self.hosts.iter().find(|host| host.id == self.this_host)?;
-        let missing = self
-            .hosts
-            .iter()
-            .filter(|host| host.unknown_since.is_some());
-        let missing = Vec::from_iter(missing.map(|host| host.name.as_str())).join(", ");
-        let text = format!(
-            "{}; {} gets no answer from {missing}",
-            alert.text, this_host.name
-        );
-        Some(if missing.is_empty() {
-            alert
-        } else {
-            Alert { text, ..alert }
-        })
-    }
+/// The alert `no-leader` as this host sends it. The alert lists the missing hosts, since this
+/// host may be the one that is cut off.
+pub fn no_leader_alert(cluster: &ClusterView) -> Option<Alert> {
+    let alert = no_leader(cluster)?;
+    let this_host = cluster
+        .hosts
+        .iter()
+        .find(|host| host.id == cluster.this_host)?;
+    let missing = cluster
+        .hosts
+        .iter()
+        .filter(|host| host.unknown_since.is_some());
+    let missing = Vec::from_iter(missing.map(|host| host.name.as_str())).join(", ");
+    let text = format!(
+        "{}; {} gets no answer from {missing}",
+        alert.text, this_host.name
+    );
+    Some(if missing.is_empty() {
+        alert
+    } else {
+        Alert { text, ..alert }
+    })
 }
 
 pub(super) fn cluster_alerts(views: &ReadModels, now: Timestamp) -> Vec<Alert> {

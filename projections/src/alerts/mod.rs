@@ -34,6 +34,7 @@ use crate::access::SYSTEM;
 use crate::model::ReadModels;
 
 pub use affected::{Affected, affected_servers, headline};
+pub use cluster::no_leader_alert;
 pub use direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
 pub use hosting::{Hosting, hosts_for_servers};
 pub use list::{is_orphan, open_alerts, open_alerts_about, recorded_alerts, shared_findings};

@@ -27,324 +27,316 @@ use crate::protection::{
 };
 use crate::{access, mail};
 
-impl HostsView {
-    /// Describes an event for readers who are new to the product.
-    pub fn describe(&self, event: &Event) -> String {
-        match event {
-            Event::Attack(event) => describe_attack_event(event),
-            Event::Denylist(event) => describe_denylist(event),
-            Event::Settings(event) => describe_settings(event),
-            Event::Host(event) => self.describe_host_event(event),
-            Event::Membership(event) => self.describe_membership(event),
-            Event::Chapter(event) => self.describe_chapter(event),
-            Event::Access(event) => self.describe_access(event),
-            Event::Account(event) => access::describe(event),
-            Event::Mail(event) => mail::describe(event, |attempt| self.host_phrase(attempt.host)),
-            Event::Feed(event) => describe_feed(event),
-            Event::License(event) => cluster::describe(event),
-            Event::Compute(event) => {
-                super::compute_text::describe(event, |host| self.host_phrase(host))
-            }
-            Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
+/// Describes an event for readers who are new to the product.
+pub fn describe_event(hosts: &HostsView, event: &Event) -> String {
+    match event {
+        Event::Attack(event) => describe_attack_event(event),
+        Event::Denylist(event) => describe_denylist(event),
+        Event::Settings(event) => describe_settings(event),
+        Event::Host(event) => describe_host_event(hosts, event),
+        Event::Membership(event) => describe_membership(hosts, event),
+        Event::Chapter(event) => describe_chapter(hosts, event),
+        Event::Access(event) => describe_access(hosts, event),
+        Event::Account(event) => access::describe(event),
+        Event::Mail(event) => mail::describe(event, |attempt| host_phrase(hosts, attempt.host)),
+        Event::Feed(event) => describe_feed(event),
+        Event::License(event) => cluster::describe(event),
+        Event::Compute(event) => {
+            super::compute_text::describe(event, |host| host_phrase(hosts, host))
         }
+        Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
     }
+}
 
-    /// A host's name in a sentence, such as `host "pbx-a"`, or its number if it has no name.
-    fn host_phrase(&self, host: HostId) -> String {
-        let name = self
-            .get(host)
-            .map(|row| &row.name)
-            .filter(|name| !name.is_empty());
-        name.map_or_else(
-            || format!("host {host}"),
-            |name| format!("host {}", quoted_text(name)),
-        )
-    }
+/// A host's name in a sentence, such as `host "pbx-a"`, or its number if it has no name.
+fn host_phrase(hosts: &HostsView, host: HostId) -> String {
+    let name = hosts
+        .get(host)
+        .map(|row| &row.name)
+        .filter(|name| !name.is_empty());
+    name.map_or_else(
+        || format!("host {host}"),
+        |name| format!("host {}", quoted_text(name)),
+    )
+}
 
-    fn describe_access(&self, event: &AccessEvent) -> String {
-        match event {
-            AccessEvent::SignedIn(SignedIn {
-                host, address, by, ..
-            }) => actor_sentence(
-                by,
-                &format!("signed in at {} from {address}", self.host_phrase(*host)),
-            ),
-            AccessEvent::SignInsFailed(SignInsFailed {
-                host,
-                count,
-                addresses,
-                ..
-            }) => {
-                let from = join_with_commas(addresses.iter().map(ToString::to_string));
-                format!(
-                    "{} failed at {}, from {from}.",
-                    counted(*count, "sign-in"),
-                    self.host_phrase(*host)
-                )
-            }
-            AccessEvent::SessionsEnded(SessionsEnded {
-                sessions,
-                cause,
-                by,
-            }) => {
-                let sessions = counted(sessions.len() as u64, "session");
-                match cause {
-                    SessionEnd::SignedOut => actor_sentence(by, "signed out"),
-                    SessionEnd::Revoked => actor_sentence(by, &format!("ended {sessions}")),
-                    SessionEnd::Expired => format!("{sessions} expired."),
-                }
-            }
-            AccessEvent::ChangeRequested(ChangeRequested { credential, .. }) => match credential
-                .kind
-            {
-                CredentialKind::ApiToken => {
-                    format!("Requested with an API token from {}.", credential.address)
-                }
-                CredentialKind::Session | CredentialKind::UserSession => {
-                    format!("Requested in a session from {}.", credential.address)
-                }
-                CredentialKind::LocalToken => "Requested at the host's command line.".to_owned(),
-            },
-        }
-    }
-
-    fn describe_host_event(&self, event: &HostEvent) -> String {
-        match event {
-            HostEvent::Enrolled(HostEnrolled {
-                host,
-                name,
-                addresses: _,
-                peer: _,
-                role,
-                token,
-            }) => {
-                let how = if token.is_some() {
-                    " with a join token"
-                } else {
-                    ""
-                };
-                format!(
-                    "Host {} belongs to the cluster as number {host}, {}{how}.",
-                    quoted_text(name),
-                    role.name()
-                )
-            }
-            HostEvent::Active(HostActive { host }) => {
-                capitalize(&format!("{} answers again.", self.host_phrase(*host)))
-            }
-            HostEvent::Inactive(HostInactive { host, last_heard }) => capitalize(&format!(
-                "{} does not answer; its last message came at {}.",
-                self.host_phrase(*host),
-                moment(*last_heard)
-            )),
-            HostEvent::Removed(HostRemoved { host, by }) => actor_sentence(
-                by,
-                &format!("removed {} from the cluster", self.host_phrase(*host)),
-            ),
-            HostEvent::Renumbered(renumbered) => {
-                let addresses =
-                    Vec::from_iter(renumbered.addresses.iter().map(ToString::to_string)).join(", ");
-                capitalize(&format!(
-                    "{} has these addresses now: {addresses}.",
-                    self.host_phrase(renumbered.host)
-                ))
-            }
-            HostEvent::VersionsReported(reported) => capitalize(&format!(
-                "{} runs Palisade {} on Linux {}.",
-                self.host_phrase(reported.host),
-                reported.version.visible(),
-                reported.kernel.visible()
-            )),
-            HostEvent::KeyAnnounced(HostKeyAnnounced { host, key: _ }) => capitalize(&format!(
-                "{} announced the key with which it signs the log's seals.",
-                self.host_phrase(*host)
-            )),
-            HostEvent::Switched(HostSwitched {
-                host,
-                mode,
-                by,
-                note,
-            }) => {
-                let what = match mode {
-                    EnforcementMode::Watch => "stop blocking",
-                    EnforcementMode::Block => "block again",
-                };
-                actor_sentence(
-                    by,
-                    &format!(
-                        "made {} {what}{}",
-                        self.host_phrase(*host),
-                        note_in_parentheses(note)
-                    ),
-                )
-            }
-            HostEvent::ModeSet(HostModeSet {
-                host,
-                mode,
-                by,
-                note,
-            }) => {
-                let name = self.host_phrase(*host);
-                let note = note_in_parentheses(note);
-                let what = match mode {
-                    EnforcementMode::Watch => format!("excluded {name} from protection{note}"),
-                    EnforcementMode::Block => format!("included {name} in protection again{note}"),
-                };
-                actor_sentence(by, &what)
-            }
-            HostEvent::ProtectionTested(tested) => self.describe_protection_test(tested),
-            HostEvent::SpoolDropped(SpoolDropped {
-                host,
-                from: _,
-                to: _,
-                count,
-            }) => {
-                let what = if *count == 0 {
-                    "observations".to_owned()
-                } else {
-                    counted(*count, "observation")
-                };
-                capitalize(&format!(
-                    "{} lost {what} that no leader had accepted.",
-                    self.host_phrase(*host)
-                ))
-            }
-        }
-    }
-
-    fn describe_protection_test(&self, tested: &ProtectionTested) -> String {
-        let ProtectionTested {
+fn describe_access(hosts: &HostsView, event: &AccessEvent) -> String {
+    match event {
+        AccessEvent::SignedIn(SignedIn {
+            host, address, by, ..
+        }) => actor_sentence(
+            by,
+            &format!("signed in at {} from {address}", host_phrase(hosts, *host)),
+        ),
+        AccessEvent::SignInsFailed(SignInsFailed {
             host,
-            tester,
-            system,
-            outcome,
-            detail,
-        } = tested;
-        let what = match outcome {
-            TestOutcome::Passed => "it is protected",
-            TestOutcome::Unanswered => "it did not answer, so its protection is unknown",
-            TestOutcome::Unprotected => {
-                "it is not protected: it answered although the packets should have been blocked"
+            count,
+            addresses,
+            ..
+        }) => {
+            let from = join_with_commas(addresses.iter().map(ToString::to_string));
+            format!(
+                "{} failed at {}, from {from}.",
+                counted(*count, "sign-in"),
+                host_phrase(hosts, *host)
+            )
+        }
+        AccessEvent::SessionsEnded(SessionsEnded {
+            sessions,
+            cause,
+            by,
+        }) => {
+            let sessions = counted(sessions.len() as u64, "session");
+            match cause {
+                SessionEnd::SignedOut => actor_sentence(by, "signed out"),
+                SessionEnd::Revoked => actor_sentence(by, &format!("ended {sessions}")),
+                SessionEnd::Expired => format!("{sessions} expired."),
             }
-            TestOutcome::SilentAfterwards => "it was still silent after the block ended",
-        };
-        let host = self.host_phrase(*host);
-        let tester = self.host_phrase(*tester);
-        capitalize(&format!(
-            "{tester} tested whether {host} protects {system}: {what}{}.",
-            note_in_parentheses(detail)
-        ))
+        }
+        AccessEvent::ChangeRequested(ChangeRequested { credential, .. }) => match credential.kind {
+            CredentialKind::ApiToken => {
+                format!("Requested with an API token from {}.", credential.address)
+            }
+            CredentialKind::Session | CredentialKind::UserSession => {
+                format!("Requested in a session from {}.", credential.address)
+            }
+            CredentialKind::LocalToken => "Requested at the host's command line.".to_owned(),
+        },
     }
+}
 
-    fn describe_membership(&self, event: &MembershipEvent) -> String {
-        match event {
-            MembershipEvent::JoinTokenIssued(JoinTokenIssued {
-                token,
-                verifier: _,
-                role,
-                expires,
-                by,
-            }) => {
-                let until = moment(*expires);
-                actor_sentence(
-                    by,
-                    &format!(
-                        "issued join token {token}, which admits one {} host until {until}",
-                        role.name()
-                    ),
-                )
-            }
-            MembershipEvent::JoinTokenRevoked(JoinTokenRevoked { token, by }) => {
-                actor_sentence(by, &format!("revoked join token {token}"))
-            }
-            MembershipEvent::AuthorityAdded(AuthorityAdded { certificate: _, by }) => {
-                actor_sentence(by, "added an authority whose certificates hosts trust")
-            }
-            MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => {
-                actor_sentence(
-                    by,
-                    "retired an authority: its certificates are no longer trusted",
-                )
-            }
-            MembershipEvent::LevelRaised(raised) => {
-                format!(
-                    "Every host reads the events of level {}; older versions cannot join.",
-                    raised.level
-                )
-            }
-            MembershipEvent::LogRanAhead(ahead) => {
-                format!(
-                    "The log is ahead of the leader's clock, which shows {}.",
-                    moment(ahead.clock)
-                )
-            }
-            MembershipEvent::ClusterForced(ClusterForced {
-                host,
-                previous: _,
-                members: _,
-                last,
-                by,
-            }) => actor_sentence(
+fn describe_host_event(hosts: &HostsView, event: &HostEvent) -> String {
+    match event {
+        HostEvent::Enrolled(HostEnrolled {
+            host,
+            name,
+            addresses: _,
+            peer: _,
+            role,
+            token,
+        }) => {
+            let how = if token.is_some() {
+                " with a join token"
+            } else {
+                ""
+            };
+            format!(
+                "Host {} belongs to the cluster as number {host}, {}{how}.",
+                quoted_text(name),
+                role.name()
+            )
+        }
+        HostEvent::Active(HostActive { host }) => {
+            capitalize(&format!("{} answers again.", host_phrase(hosts, *host)))
+        }
+        HostEvent::Inactive(HostInactive { host, last_heard }) => capitalize(&format!(
+            "{} does not answer; its last message came at {}.",
+            host_phrase(hosts, *host),
+            moment(*last_heard)
+        )),
+        HostEvent::Removed(HostRemoved { host, by }) => actor_sentence(
+            by,
+            &format!("removed {} from the cluster", host_phrase(hosts, *host)),
+        ),
+        HostEvent::Renumbered(renumbered) => {
+            let addresses =
+                Vec::from_iter(renumbered.addresses.iter().map(ToString::to_string)).join(", ");
+            capitalize(&format!(
+                "{} has these addresses now: {addresses}.",
+                host_phrase(hosts, renumbered.host)
+            ))
+        }
+        HostEvent::VersionsReported(reported) => capitalize(&format!(
+            "{} runs Palisade {} on Linux {}.",
+            host_phrase(hosts, reported.host),
+            reported.version.visible(),
+            reported.kernel.visible()
+        )),
+        HostEvent::KeyAnnounced(HostKeyAnnounced { host, key: _ }) => capitalize(&format!(
+            "{} announced the key with which it signs the log's seals.",
+            host_phrase(hosts, *host)
+        )),
+        HostEvent::Switched(HostSwitched {
+            host,
+            mode,
+            by,
+            note,
+        }) => {
+            let what = match mode {
+                EnforcementMode::Watch => "stop blocking",
+                EnforcementMode::Block => "block again",
+            };
+            actor_sentence(
                 by,
                 &format!(
-                    "made {} continue alone as a new cluster after entry {last}",
-                    self.host_phrase(*host)
+                    "made {} {what}{}",
+                    host_phrase(hosts, *host),
+                    note_in_parentheses(note)
                 ),
-            ),
-            MembershipEvent::TailLossAccepted(TailLossAccepted {
-                host,
-                last,
-                bytes,
-                by,
-            }) => {
-                let what = counted(*bytes, "damaged byte");
-                actor_sentence(
-                    by,
-                    &format!(
-                        "had {what} removed from the log of {} after entry {last}",
-                        self.host_phrase(*host)
-                    ),
-                )
-            }
+            )
+        }
+        HostEvent::ModeSet(HostModeSet {
+            host,
+            mode,
+            by,
+            note,
+        }) => {
+            let name = host_phrase(hosts, *host);
+            let note = note_in_parentheses(note);
+            let what = match mode {
+                EnforcementMode::Watch => format!("excluded {name} from protection{note}"),
+                EnforcementMode::Block => format!("included {name} in protection again{note}"),
+            };
+            actor_sentence(by, &what)
+        }
+        HostEvent::ProtectionTested(tested) => describe_protection_test(hosts, tested),
+        HostEvent::SpoolDropped(SpoolDropped {
+            host,
+            from: _,
+            to: _,
+            count,
+        }) => {
+            let what = if *count == 0 {
+                "observations".to_owned()
+            } else {
+                counted(*count, "observation")
+            };
+            capitalize(&format!(
+                "{} lost {what} that no leader had accepted.",
+                host_phrase(hosts, *host)
+            ))
         }
     }
+}
 
-    fn describe_chapter(&self, event: &ChapterEvent) -> String {
-        match event {
-            ChapterEvent::Cut(ChapterCut { chapter, last }) => {
-                format!("Chapter {chapter} of the log ends with entry {last}.")
-            }
-            ChapterEvent::Sealed(ChapterSealed { chapter, seal: _ }) => {
-                format!(
-                    "Chapter {chapter} of the log is sealed, so later changes would be noticed."
-                )
-            }
-            ChapterEvent::Witnessed(SealWitnessed {
-                chapter,
-                host,
-                signature: _,
-            }) => capitalize(&format!(
-                "{} signed the seal of chapter {chapter}.",
-                self.host_phrase(*host)
-            )),
-            ChapterEvent::StateSaved(saved) => capitalize(&format!(
-                "{} saved the state at the end of chapter {}.",
-                self.host_phrase(saved.host),
-                saved.chapter
-            )),
-            ChapterEvent::Erased(RetentionCut { chapter, last, by }) => actor_sentence(
+fn describe_protection_test(hosts: &HostsView, tested: &ProtectionTested) -> String {
+    let ProtectionTested {
+        host,
+        tester,
+        system,
+        outcome,
+        detail,
+    } = tested;
+    let what = match outcome {
+        TestOutcome::Passed => "it is protected",
+        TestOutcome::Unanswered => "it did not answer, so its protection is unknown",
+        TestOutcome::Unprotected => {
+            "it is not protected: it answered although the packets should have been blocked"
+        }
+        TestOutcome::SilentAfterwards => "it was still silent after the block ended",
+    };
+    let host = host_phrase(hosts, *host);
+    let tester = host_phrase(hosts, *tester);
+    capitalize(&format!(
+        "{tester} tested whether {host} protects {system}: {what}{}.",
+        note_in_parentheses(detail)
+    ))
+}
+
+fn describe_membership(hosts: &HostsView, event: &MembershipEvent) -> String {
+    match event {
+        MembershipEvent::JoinTokenIssued(JoinTokenIssued {
+            token,
+            verifier: _,
+            role,
+            expires,
+            by,
+        }) => {
+            let until = moment(*expires);
+            actor_sentence(
                 by,
-                &format!("erased the attack data up to chapter {chapter}, entry {last}"),
+                &format!(
+                    "issued join token {token}, which admits one {} host until {until}",
+                    role.name()
+                ),
+            )
+        }
+        MembershipEvent::JoinTokenRevoked(JoinTokenRevoked { token, by }) => {
+            actor_sentence(by, &format!("revoked join token {token}"))
+        }
+        MembershipEvent::AuthorityAdded(AuthorityAdded { certificate: _, by }) => {
+            actor_sentence(by, "added an authority whose certificates hosts trust")
+        }
+        MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => actor_sentence(
+            by,
+            "retired an authority: its certificates are no longer trusted",
+        ),
+        MembershipEvent::LevelRaised(raised) => {
+            format!(
+                "Every host reads the events of level {}; older versions cannot join.",
+                raised.level
+            )
+        }
+        MembershipEvent::LogRanAhead(ahead) => {
+            format!(
+                "The log is ahead of the leader's clock, which shows {}.",
+                moment(ahead.clock)
+            )
+        }
+        MembershipEvent::ClusterForced(ClusterForced {
+            host,
+            previous: _,
+            members: _,
+            last,
+            by,
+        }) => actor_sentence(
+            by,
+            &format!(
+                "made {} continue alone as a new cluster after entry {last}",
+                host_phrase(hosts, *host)
             ),
-            ChapterEvent::RolledUp(AttackRolledUp { chapter, counts }) => {
-                let sum = counts
-                    .iter()
-                    .fold(0_u64, |sum, count| sum.saturating_add(count.count));
-                format!(
-                    "Counts of the {} of chapter {chapter} are kept.",
-                    counted(sum, "attack")
-                )
-            }
+        ),
+        MembershipEvent::TailLossAccepted(TailLossAccepted {
+            host,
+            last,
+            bytes,
+            by,
+        }) => {
+            let what = counted(*bytes, "damaged byte");
+            actor_sentence(
+                by,
+                &format!(
+                    "had {what} removed from the log of {} after entry {last}",
+                    host_phrase(hosts, *host)
+                ),
+            )
+        }
+    }
+}
+
+fn describe_chapter(hosts: &HostsView, event: &ChapterEvent) -> String {
+    match event {
+        ChapterEvent::Cut(ChapterCut { chapter, last }) => {
+            format!("Chapter {chapter} of the log ends with entry {last}.")
+        }
+        ChapterEvent::Sealed(ChapterSealed { chapter, seal: _ }) => {
+            format!("Chapter {chapter} of the log is sealed, so later changes would be noticed.")
+        }
+        ChapterEvent::Witnessed(SealWitnessed {
+            chapter,
+            host,
+            signature: _,
+        }) => capitalize(&format!(
+            "{} signed the seal of chapter {chapter}.",
+            host_phrase(hosts, *host)
+        )),
+        ChapterEvent::StateSaved(saved) => capitalize(&format!(
+            "{} saved the state at the end of chapter {}.",
+            host_phrase(hosts, saved.host),
+            saved.chapter
+        )),
+        ChapterEvent::Erased(RetentionCut { chapter, last, by }) => actor_sentence(
+            by,
+            &format!("erased the attack data up to chapter {chapter}, entry {last}"),
+        ),
+        ChapterEvent::RolledUp(AttackRolledUp { chapter, counts }) => {
+            let sum = counts
+                .iter()
+                .fold(0_u64, |sum, count| sum.saturating_add(count.count));
+            format!(
+                "Counts of the {} of chapter {chapter} are kept.",
+                counted(sum, "attack")
+            )
         }
     }
 }
@@ -840,7 +832,7 @@ mod tests {
     use log_format::event::Actor;
 
     fn describe_denylist_event(event: DenylistEvent) -> String {
-        HostsView::default().describe(&Event::Denylist(event))
+        describe_event(&HostsView::default(), &Event::Denylist(event))
     }
 
     #[test]
@@ -880,7 +872,7 @@ mod tests {
             host: HostId::new(3),
         }));
         assert_eq!(
-            HostsView::default().describe(&event),
+            describe_event(&HostsView::default(), &event),
             "Host 3 answers again."
         );
     }
@@ -894,8 +886,10 @@ mod tests {
             expires: Timestamp::from_seconds(1_767_322_800),
             by: Actor::System,
         };
-        let description = HostsView::default()
-            .describe(&Event::Membership(MembershipEvent::JoinTokenIssued(issued)));
+        let description = describe_event(
+            &HostsView::default(),
+            &Event::Membership(MembershipEvent::JoinTokenIssued(issued)),
+        );
         assert!(
             description.starts_with(
                 "The cluster itself issued join token 01010101010101010101010101010101,"

@@ -28,6 +28,7 @@ pub(crate) use action::main_target;
 pub(crate) use carried::CarriedEntry;
 pub use change::Change;
 pub use entry_filter::EntryFilter;
+pub use event_text::describe_event;
 pub use filter::{Filter, Reader, SearchTerm, kept_since};
 pub use record::{Outcome, Record, Request};
 pub use search::{Entry, Found, Index, Log, Query, Span};

@@ -18,6 +18,7 @@ use super::action::{
 };
 use super::carried::CarriedEntry;
 use super::change::Change;
+use super::event_text::describe_event;
 use super::values::SettingHistory;
 use super::who::{Author, Who};
 use crate::access::SYSTEM;
@@ -342,7 +343,7 @@ fn sentence(events: &[&Event], hosts: &HostsView) -> String {
     let first_sentences = events
         .iter()
         .take(MAX_SENTENCES)
-        .map(|event| hosts.describe(event));
+        .map(|event| describe_event(hosts, event));
     let first_sentences = first_sentences.collect::<Vec<_>>().join(" ");
     match events.len() {
         0 => "The request was accepted and changed nothing.".to_owned(),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Alert, Severity, SubjectKind};
+use log_format::event::{Alert, OutageCause, Severity, SubjectKind};
 use log_format::ids::HostId;
 use log_format::outcomes::Part;
 use log_format::seal::hex;
@@ -400,4 +400,20 @@ pub fn count_fitting_in_event(alerts: &[Alert]) -> usize {
         total_bytes <= MAX_EVENT_BYTES
     };
     alerts.iter().take_while(fits).count()
+}
+
+impl AlertKind {
+    /// The cause of the outage that an alert of this kind indicates.
+    pub(crate) fn outage(self) -> Option<OutageCause> {
+        [
+            (Self::ServerSilent, OutageCause::Silent),
+            (Self::ServerPaused, OutageCause::Silent),
+            (Self::ServerKeepsEnding, OutageCause::Crash),
+            (Self::ServerFailed, OutageCause::Crash),
+            (Self::ServerOffNetwork, OutageCause::Network),
+            (Self::AddressUnreachable, OutageCause::Network),
+        ]
+        .into_iter()
+        .find_map(|(kind, cause)| (kind == self).then_some(cause))
+    }
 }

@@ -55,6 +55,16 @@ pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
 }
 
 impl Mail {
+    /// The addressees for problems that no block can solve: the configured recipients, even if
+    /// mails for each attack are off, and the users who chose those mails.
+    pub(crate) fn administrators(&self, accounts: &Accounts) -> Option<Addressees> {
+        let mut addresses =
+            BTreeSet::from_iter(addresses_among(self, accounts, |choice| choice.each_attack));
+        addresses.extend(self.notifications.recipients.iter().cloned());
+
+        (!addresses.is_empty()).then(|| Addressees::Mail(Vec::from_iter(addresses)))
+    }
+
     /// When the mail server last accepted a mail. `None` if it accepts none at present, or if a
     /// mail to the provider has failed or was deferred since.
     pub fn proven_at(&self) -> Option<Timestamp> {

@@ -18,10 +18,10 @@ use log_format::time::Timestamp;
 
 use super::command::{Command, CommandBody};
 use super::state::Model;
-use crate::access::{Accounts, Rights};
+use crate::access::Rights;
 use crate::cluster::Times;
 use crate::common::Rejection;
-use crate::mail::{Mail, RATE_LIMITS, REPEAT_AFTER, Rules, addresses_among, decide};
+use crate::mail::{RATE_LIMITS, REPEAT_AFTER, Rules, decide};
 use crate::protection::incidents::IncidentKind::{HostActive, HostInactive};
 use crate::protection::incidents::{incident, is_account_fraud, is_unblocked_guessing};
 use crate::protection::precedence::Verdict;
@@ -122,18 +122,6 @@ fn stays_down(model: &Model, id: ServerId) -> bool {
         && failover.servers().outages().open_of(id).is_some()
         && failover.takeover_of(server).is_none()
         && !matches!(failover.failover_decision(server, now), Some(Ok(_)))
-}
-
-impl Mail {
-    /// The addressees for problems that no block can solve: the configured recipients, even if
-    /// mails for each attack are off, and the users who chose those mails.
-    pub(crate) fn administrators(&self, accounts: &Accounts) -> Option<Addressees> {
-        let mut addresses =
-            BTreeSet::from_iter(addresses_among(self, accounts, |choice| choice.each_attack));
-        addresses.extend(self.notifications.recipients.iter().cloned());
-
-        (!addresses.is_empty()).then(|| Addressees::Mail(Vec::from_iter(addresses)))
-    }
 }
 
 /// The kind of abuse that an event shows, and the address of the abused telephone system.

@@ -224,20 +224,18 @@ impl Checkpoint {
     }
 }
 
-impl Part {
-    /// The part as bytes, followed by a checksum.
-    pub fn to_bytes(&self) -> Result<Vec<u8>, CheckpointError> {
-        Ok(with_checksum(self.encode()?))
-    }
+/// The part as bytes, followed by a checksum.
+pub fn part_to_bytes(part: &Part) -> Result<Vec<u8>, CheckpointError> {
+    Ok(with_checksum(part.encode()?))
+}
 
-    /// Decodes the output of [`Part::to_bytes`] for the part with this name.
-    pub fn from_bytes(name: PartName, bytes: &[u8]) -> Result<Self, CheckpointError> {
-        let part = Self::decode(verify_checksum(bytes)?)?;
-        if part.name() == name {
-            Ok(part)
-        } else {
-            Err(CheckpointError::Damaged)
-        }
+/// Decodes the output of [`part_to_bytes`] for the part with this name.
+pub fn part_from_bytes(name: PartName, bytes: &[u8]) -> Result<Part, CheckpointError> {
+    let part = Part::decode(verify_checksum(bytes)?)?;
+    if part.name() == name {
+        Ok(part)
+    } else {
+        Err(CheckpointError::Damaged)
     }
 }
 

@@ -160,7 +160,8 @@ impl Fold<'_> {
             ComputeEvent::HostReplaced(replaced) => {
                 let moved = Vec::from_iter(
                     self.inventory()
-                        .servers_at(replaced.host)
+                        .servers()
+                        .filter(|server| server.place.host == replaced.host)
                         .map(|server| server.id),
                 );
                 for id in moved {

@@ -87,7 +87,7 @@ pub use views::denylist::{
     AllowedRow, AttackReason, DenylistCounts, DenylistQuery, DenylistRow, DenylistSort,
     DenylistView, Reason, SortOrder,
 };
-pub use views::endpoints::{EndpointQuery, EndpointSort};
+pub use views::endpoints::{EndpointQuery, EndpointSort, find_endpoints, sum_by_customer};
 pub use views::explain::{Explanation, LocalFacts, MAX_SHOWN, PanicOpened};
 pub use views::history::{AttackHistory, MAX_ATTACK_COUNTS};
 pub use views::known_sources::{KnownSourceKind, KnownSourceQuery, KnownSourceRow};

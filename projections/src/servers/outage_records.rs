@@ -545,19 +545,3 @@ pub(crate) const fn cause_of(outage: OutageReason) -> OutageCause {
         OutageReason::Uplink => OutageCause::Network,
     }
 }
-
-impl AlertKind {
-    /// The cause of the outage that an alert of this kind indicates.
-    pub(crate) fn outage(self) -> Option<OutageCause> {
-        [
-            (Self::ServerSilent, OutageCause::Silent),
-            (Self::ServerPaused, OutageCause::Silent),
-            (Self::ServerKeepsEnding, OutageCause::Crash),
-            (Self::ServerFailed, OutageCause::Crash),
-            (Self::ServerOffNetwork, OutageCause::Network),
-            (Self::AddressUnreachable, OutageCause::Network),
-        ]
-        .into_iter()
-        .find_map(|(kind, cause)| (kind == self).then_some(cause))
-    }
-}

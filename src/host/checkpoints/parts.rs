@@ -10,7 +10,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use projections::model::projection::Projection;
+use projections::model::projection::{Projection, part_from_bytes, part_to_bytes};
 use projections::protection::{Part, PartName};
 
 use super::{CheckpointsError, tree_name};
@@ -50,7 +50,7 @@ impl Parts {
         };
         fs::create_dir_all(&self.0).map_err(failed)?;
         for (path, part) in missing {
-            self.write(&path, &part.to_bytes()?).map_err(failed)?;
+            self.write(&path, &part_to_bytes(part)?).map_err(failed)?;
         }
         fs::File::open(&self.0)
             .and_then(|directory| directory.sync_all())
@@ -81,7 +81,7 @@ impl Parts {
             tracing::warn!(path = %path.display(), %error, "a part of a checkpoint cannot be read");
         };
         let bytes = fs::read(&path).inspect_err(|error| warn(error)).ok()?;
-        let part = Part::from_bytes(name, &bytes)
+        let part = part_from_bytes(name, &bytes)
             .inspect_err(|error| warn(error))
             .ok();
         if part.is_none()

@@ -12,7 +12,7 @@ use log_format::event::{EndpointNamed, EndpointUnnamed};
 use log_format::ids::LogIndex;
 use projections::common::TextFilter;
 use projections::model::CommandBody;
-use projections::protection::{EndpointQuery, EndpointSort};
+use projections::protection::{EndpointQuery, EndpointSort, find_endpoints};
 
 use crate::dto::endpoint::endpoint;
 use crate::dto::list_entry::parse_network;
@@ -61,16 +61,17 @@ async fn list(
     let health = fetch_health(&call.app, |_| is_present).await;
     context.json(&context.view(|views| {
         let as_of = as_of.map_or_else(|| views.applied(), LogIndex::new);
-        let mut found = views
-            .endpoints
-            .find(&EndpointQuery {
+        let mut found = find_endpoints(
+            &views.endpoints,
+            &EndpointQuery {
                 text: text.as_ref(),
                 sort,
                 order,
                 as_of,
                 page: page::ALL,
-            })
-            .items;
+            },
+        )
+        .items;
         if external {
             let hosted = BTreeSet::from_iter(
                 views

@@ -7,7 +7,7 @@ use api_types::protection::{CountryCount, CustomerCount, EndpointCount, RateBuck
 use api_types::routes::{self, PageQuery, RateQuery, UrlQuery};
 use log_format::event::Text;
 use projections::inventory::Endpoints;
-use projections::protection::{Bucket, Dimension, GroupValue};
+use projections::protection::{Bucket, Dimension, GroupValue, sum_by_customer};
 use serde::Serialize;
 
 use super::attack_query::AttackQuery;
@@ -107,8 +107,10 @@ async fn customers(
         let counts = log
             .count_by(filter, Dimension::Endpoint, usize::MAX)
             .into_iter();
-        endpoints
-            .sum_by_customer(counts.filter_map(|(shared, count)| Some((shared.endpoint()?, count))))
+        sum_by_customer(
+            &endpoints,
+            counts.filter_map(|(shared, count)| Some((shared.endpoint()?, count))),
+        )
     });
     let counts = counts.await?;
     let total = counts.len();

@@ -18,7 +18,7 @@ use super::{ATTACKS_KEPT_FOR, AttackRow};
 use crate::common::TextFilter;
 use crate::inventory::{Endpoint, Endpoints};
 use crate::protection::owners::Systems;
-use crate::protection::views::endpoints::AddressRanges;
+use crate::protection::views::endpoints::{AddressRanges, ranges_of};
 
 /// The maximum number of terms of a search, since each may cost a pass over the log.
 pub const MAX_TERMS: usize = 16;
@@ -389,7 +389,7 @@ fn system_condition(
     field: fn(&Endpoint) -> &Text,
 ) -> Condition {
     if value.eq_ignore_ascii_case(MISSING_VALUE) {
-        let ranges = endpoints.ranges_of(|endpoint| !field(endpoint).is_empty());
+        let ranges = ranges_of(endpoints, |endpoint| !field(endpoint).is_empty());
         return Condition::System {
             ranges,
             is_within: false,
@@ -404,9 +404,9 @@ fn system_condition(
             .filter(|character| *character != '"')
             .eq(wanted.chars())
     };
-    let mut ranges = endpoints.ranges_of(matches_exactly);
+    let mut ranges = ranges_of(endpoints, matches_exactly);
     if ranges.is_empty() {
-        ranges = endpoints.ranges_of(|endpoint| text.matches_text(field(endpoint)));
+        ranges = ranges_of(endpoints, |endpoint| text.matches_text(field(endpoint)));
     }
     Condition::System {
         ranges,

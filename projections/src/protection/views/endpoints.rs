@@ -44,111 +44,121 @@ enum Key {
     Time(Timestamp),
 }
 
-impl Endpoints {
-    /// A page of the named systems.
-    pub fn find(&self, query: &EndpointQuery<'_>) -> Found<(IpNet, &Endpoint)> {
-        let EndpointQuery {
-            text,
-            sort,
-            order,
-            as_of,
-            page,
-        } = query;
-        let fits = |(network, endpoint): &(IpNet, &Endpoint)| {
-            endpoint.log_index <= *as_of
-                && text.is_none_or(|text| {
-                    text.matches_network(network)
-                        || text.matches_text(&endpoint.name)
-                        || text.matches_text(&endpoint.customer_label)
-                })
-        };
-        let key = |(network, endpoint): (IpNet, &Endpoint)| match sort {
-            EndpointSort::Name => Key::Text(TextFilter::searchable_form(endpoint.name.as_bytes())),
-            EndpointSort::Customer => Key::Text(TextFilter::searchable_form(
-                endpoint.customer_label.as_bytes(),
-            )),
-            EndpointSort::Network => Key::Network(network),
-            EndpointSort::Since => Key::Time(endpoint.since),
-        };
-        let mut rows: Vec<(Key, (IpNet, &Endpoint))> = self
-            .iter()
-            .filter(fits)
-            .map(|row| (key(row), row))
-            .collect();
-        rows.sort_unstable_by(
-            |(left_key, (left_network, _)), (right_key, (right_network, _))| {
-                let ordering = match order {
-                    SortOrder::Ascending => left_key.cmp(right_key),
-                    SortOrder::Descending => right_key.cmp(left_key),
-                };
-                ordering.then_with(|| left_network.cmp(right_network))
-            },
-        );
-        let total = rows.len();
-        Found {
-            items: rows
-                .into_iter()
-                .map(|(_, row)| row)
-                .skip(page.skip)
-                .take(page.take)
-                .collect(),
-            total,
-        }
-    }
-
-    /// Sums the counts of attacked addresses by customer, the highest first. `None` collects the
-    /// systems without a customer.
-    pub fn sum_by_customer(
-        &self,
-        counts: impl Iterator<Item = (IpAddr, usize)>,
-    ) -> Vec<(Option<Text>, usize)> {
-        let mut sums: BTreeMap<Option<&Text>, usize> = BTreeMap::new();
-        for (address, count) in counts {
-            let customer = self.of(address).map(|endpoint| &endpoint.customer_label);
-            *sums
-                .entry(customer.filter(|customer| !customer.is_empty()))
-                .or_default() += count;
-        }
-        let mut sums: Vec<_> = sums
-            .into_iter()
-            .map(|(customer, sum)| (customer.cloned(), sum))
-            .collect();
-        sums.sort_by_key(|(_, sum)| std::cmp::Reverse(*sum));
-        sums
-    }
-
-    /// The addresses of the systems that `is_selected` accepts.
-    pub(in crate::protection) fn ranges_of(
-        &self,
-        is_selected: impl Fn(&Endpoint) -> bool,
-    ) -> AddressRanges {
-        let mut ranges = Vec::new();
-        for (network, _) in self.iter().filter(|(_, endpoint)| is_selected(endpoint)) {
-            self.push_exclusive_ranges(network, &mut ranges);
-        }
-        ranges.sort_unstable();
-        AddressRanges(ranges)
-    }
-
-    /// Adds the addresses of a system without those of smaller systems within it.
-    fn push_exclusive_ranges(&self, network: IpNet, ranges: &mut Vec<(AddressKey, AddressKey)>) {
-        let ((family, mut next), (_, last)) = first_and_last_key(network);
-        for inner in self.within(&network).filter(|inner| *inner != network) {
-            let ((_, first), (_, end)) = first_and_last_key(inner);
-            if first < next {
-                continue; // It is within a system that was left out already.
-            }
-            if next < first {
-                ranges.push(((family, next), (family, first - 1)));
-            }
-            let Some(after_inner) = end.checked_add(1) else {
-                return;
+/// A page of the named systems.
+pub fn find_endpoints<'a>(
+    endpoints: &'a Endpoints,
+    query: &EndpointQuery<'_>,
+) -> Found<(IpNet, &'a Endpoint)> {
+    let EndpointQuery {
+        text,
+        sort,
+        order,
+        as_of,
+        page,
+    } = query;
+    let fits = |(network, endpoint): &(IpNet, &Endpoint)| {
+        endpoint.log_index <= *as_of
+            && text.is_none_or(|text| {
+                text.matches_network(network)
+                    || text.matches_text(&endpoint.name)
+                    || text.matches_text(&endpoint.customer_label)
+            })
+    };
+    let key = |(network, endpoint): (IpNet, &Endpoint)| match sort {
+        EndpointSort::Name => Key::Text(TextFilter::searchable_form(endpoint.name.as_bytes())),
+        EndpointSort::Customer => Key::Text(TextFilter::searchable_form(
+            endpoint.customer_label.as_bytes(),
+        )),
+        EndpointSort::Network => Key::Network(network),
+        EndpointSort::Since => Key::Time(endpoint.since),
+    };
+    let mut rows: Vec<(Key, (IpNet, &Endpoint))> = endpoints
+        .iter()
+        .filter(fits)
+        .map(|row| (key(row), row))
+        .collect();
+    rows.sort_unstable_by(
+        |(left_key, (left_network, _)), (right_key, (right_network, _))| {
+            let ordering = match order {
+                SortOrder::Ascending => left_key.cmp(right_key),
+                SortOrder::Descending => right_key.cmp(left_key),
             };
-            next = after_inner;
+            ordering.then_with(|| left_network.cmp(right_network))
+        },
+    );
+    let total = rows.len();
+    Found {
+        items: rows
+            .into_iter()
+            .map(|(_, row)| row)
+            .skip(page.skip)
+            .take(page.take)
+            .collect(),
+        total,
+    }
+}
+
+/// Sums the counts of attacked addresses by customer, the highest first. `None` collects the
+/// systems without a customer.
+pub fn sum_by_customer(
+    endpoints: &Endpoints,
+    counts: impl Iterator<Item = (IpAddr, usize)>,
+) -> Vec<(Option<Text>, usize)> {
+    let mut sums: BTreeMap<Option<&Text>, usize> = BTreeMap::new();
+    for (address, count) in counts {
+        let customer = endpoints
+            .of(address)
+            .map(|endpoint| &endpoint.customer_label);
+        *sums
+            .entry(customer.filter(|customer| !customer.is_empty()))
+            .or_default() += count;
+    }
+    let mut sums: Vec<_> = sums
+        .into_iter()
+        .map(|(customer, sum)| (customer.cloned(), sum))
+        .collect();
+    sums.sort_by_key(|(_, sum)| std::cmp::Reverse(*sum));
+    sums
+}
+
+/// The addresses of the systems that `is_selected` accepts.
+pub(in crate::protection) fn ranges_of(
+    endpoints: &Endpoints,
+    is_selected: impl Fn(&Endpoint) -> bool,
+) -> AddressRanges {
+    let mut ranges = Vec::new();
+    for (network, _) in endpoints
+        .iter()
+        .filter(|(_, endpoint)| is_selected(endpoint))
+    {
+        push_exclusive_ranges(endpoints, network, &mut ranges);
+    }
+    ranges.sort_unstable();
+    AddressRanges(ranges)
+}
+
+/// Adds the addresses of a system without those of smaller systems within it.
+fn push_exclusive_ranges(
+    endpoints: &Endpoints,
+    network: IpNet,
+    ranges: &mut Vec<(AddressKey, AddressKey)>,
+) {
+    let ((family, mut next), (_, last)) = first_and_last_key(network);
+    for inner in endpoints.within(&network).filter(|inner| *inner != network) {
+        let ((_, first), (_, end)) = first_and_last_key(inner);
+        if first < next {
+            continue; // It is within a system that was left out already.
         }
-        if next <= last {
-            ranges.push(((family, next), (family, last)));
+        if next < first {
+            ranges.push(((family, next), (family, first - 1)));
         }
+        let Some(after_inner) = end.checked_add(1) else {
+            return;
+        };
+        next = after_inner;
+    }
+    if next <= last {
+        ranges.push(((family, next), (family, last)));
     }
 }
 
@@ -243,7 +253,7 @@ mod tests {
                 as_of: LogIndex::new(as_of),
                 page,
             };
-            let Found { items, total } = endpoints.find(&query);
+            let Found { items, total } = find_endpoints(&endpoints, &query);
             let names: Vec<String> = items
                 .iter()
                 .map(|(_, endpoint)| endpoint.name.visible())
@@ -281,7 +291,7 @@ mod tests {
             ("1.1.1.1", 1),
         ];
         let counts = counts.map(|(address, count)| (address.parse().unwrap(), count));
-        let sums = sample_endpoints().sum_by_customer(counts.into_iter());
+        let sums = sum_by_customer(&sample_endpoints(), counts.into_iter());
         let sums: Vec<_> = sums
             .iter()
             .map(|(name, sum)| (name.as_ref().map(Text::visible), *sum))
@@ -315,7 +325,7 @@ mod tests {
             });
             let endpoints = endpoints(named);
             let is_meant = |endpoint: &Endpoint| endpoint.name.as_bytes() == b"meant";
-            let ranges = endpoints.ranges_of(is_meant);
+            let ranges = ranges_of(&endpoints, is_meant);
             for (last, is_v6) in (0..=u8::MAX).flat_map(|last| [(last, false), (last, true)]) {
                 let address = network(last, 32, is_v6).addr();
                 prop_assert_eq!(ranges.contains(address), endpoints.of(address).is_some_and(is_meant), "{}", address);

@@ -8,7 +8,9 @@ use actuators::fetch::Undelivered;
 use api::ports::{ClusterView, HostView};
 use futures_util::future::join;
 use log_format::event::{HostRole, OLDEST_LEVEL};
-use projections::alerts::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
+use projections::alerts::{
+    DirectAlerts, DirectFindings, DirectMessage, DirectOutbox, no_leader_alert,
+};
 use projections::cluster::HostState;
 use projections::mail::Channel;
 use projections::model::ReadModels;
@@ -150,7 +152,7 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
         .filter(can_send)
         .map(|host| host.id)
         .min();
-    let found = Vec::from_iter(cluster.no_leader_alert());
+    let found = Vec::from_iter(no_leader_alert(cluster));
     let addresses = if views.mail.server.is_some() {
         views.recipients().alert_addresses()
     } else {
