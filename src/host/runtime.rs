@@ -37,6 +37,7 @@ mod locks;
 mod machine;
 mod metrics;
 pub mod notify;
+mod peer_request;
 mod peers;
 mod priority_spawner;
 mod recent_registrations;

@@ -12,5 +12,4 @@ pub(crate) mod enrolment;
 pub(crate) mod file_sync;
 pub(crate) mod paths;
 pub(crate) mod repair_sources;
-pub(crate) mod request;
 pub(crate) mod temporary_signer;

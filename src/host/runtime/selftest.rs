@@ -49,7 +49,7 @@ use self::rounds::TestActions;
 use self::watch::RequestCapture;
 use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
-use super::peers::request::PeerRequest;
+use super::peer_request::PeerRequest;
 use super::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use super::sensing::sensor;
 use super::workers::Workers;

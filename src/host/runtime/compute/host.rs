@@ -38,7 +38,7 @@ use tokio::time::timeout;
 
 use super::customer_sessions::CustomerSessions;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::peers::request::{PeerEngineRequest, PeerRequest};
+use crate::runtime::peer_request::{PeerEngineRequest, PeerRequest};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The first byte of a raw stream that carries a session. A transfer begins with another one.

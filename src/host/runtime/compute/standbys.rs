@@ -10,7 +10,7 @@ use projections::failover::plan::leases::Promised;
 use tokio::time::timeout;
 
 use super::host::EngineHost;
-use crate::runtime::peers::request::PeerEngineRequest;
+use crate::runtime::peer_request::PeerEngineRequest;
 
 /// How long a standby may take to answer.
 const STANDBY_TIMEOUT: Duration = Duration::from_secs(2);

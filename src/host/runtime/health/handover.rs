@@ -13,6 +13,5 @@ mod messages;
 mod phones;
 
 pub(super) use self::exchange::Stores;
-pub(crate) use self::messages::FilesRequest;
 pub(super) use self::messages::FilesResponse;
 pub(super) use self::phones::{Exported, PhoneStateCache, export};

@@ -17,11 +17,11 @@ use serde::de::DeserializeOwned;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::handover::{self, Exported, FilesRequest, FilesResponse, PhoneStateCache, Stores};
+use super::handover::{self, Exported, FilesResponse, PhoneStateCache, Stores};
 use super::{call_answers, phones};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
-use crate::runtime::peers::request::{PeerHealthRequest, PeerRequest};
+use crate::runtime::peer_request::{FilesRequest, PeerHealthRequest, PeerRequest};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// How long a list of servers waits for another host's report.

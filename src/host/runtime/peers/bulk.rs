@@ -20,10 +20,10 @@ use tokio::runtime::Handle;
 
 use super::enrolment::EnrolmentService;
 use super::file_sync;
-use super::request::{PeerRequest, Unreadable};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::reports::HealthReports;
+use crate::runtime::peer_request::{PeerRequest, Unreadable};
 use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::secrets::vault::Vault;
 use crate::runtime::selftest::SelfTest;

@@ -10,8 +10,8 @@ use log_format::ids::HostId;
 use node::{ClusterOverview, Trust};
 
 use super::authority::{KeyFile, newest_ca_hash};
-use super::request::PeerRequest;
 use crate::runtime::handle::HostHandle;
+use crate::runtime::peer_request::PeerRequest;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often to check the key: hosts cannot join while the leader lacks it.

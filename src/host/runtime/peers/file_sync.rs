@@ -12,8 +12,8 @@ use consensus::rt::bulk::MAX_PART;
 use log_format::event::{FileDigest, SharedFile};
 use log_format::ids::HostId;
 
-use super::request::PeerRequest;
 use crate::runtime::handle::HostHandle;
+use crate::runtime::peer_request::PeerRequest;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::shared_files::{MAX_FILE_BYTES, SharedFileError, SharedFiles};
 

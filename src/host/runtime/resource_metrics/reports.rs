@@ -24,7 +24,7 @@ use super::machine::Machine;
 use super::store::{HOST_RING_NAME, Store};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
-use crate::runtime::peers::request::{PeerMetricsRequest, PeerRequest};
+use crate::runtime::peer_request::{PeerMetricsRequest, PeerRequest};
 
 /// How long to wait for another host's history or load.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);

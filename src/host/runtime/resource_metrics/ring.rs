@@ -12,6 +12,8 @@ use api_types::compute::ServerFigures;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::runtime::peer_request::Gaps;
+
 const SLOT_BYTES: usize = 64;
 const MINUTES: u32 = 24 * 60;
 const HOURS: u32 = 90 * 24;
@@ -54,11 +56,6 @@ impl History {
         self.minutes.is_empty() && self.hours.is_empty()
     }
 }
-
-/// The minutes and the hours that a ring lacks. Each of the two has the number of its first step,
-/// and a bitmap with one bit per step.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Gaps([(u32, Vec<u32>); 2]);
 
 impl Values {
     const fn to_array(self) -> [Option<u64>; 7] {

@@ -22,7 +22,7 @@ use tokio::time::{sleep, timeout};
 use super::cipher::Key;
 use super::store::{KeyStore, Stage};
 use crate::runtime::handle::HostHandle;
-use crate::runtime::peers::request::PeerRequest;
+use crate::runtime::peer_request::PeerRequest;
 
 /// How long a caller waits for other hosts, including the wait for a permit.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -14,9 +14,10 @@ use projections::customers::RecordedSystem;
 
 use super::copy_holders::is_copy_holder;
 use super::files::{Copies, FileSelection};
-use super::messages::{Copied, FilesRequest, FilesResponse};
+use super::messages::{Copied, FilesResponse};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
+use crate::runtime::peer_request::FilesRequest;
 use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::resource_metrics::ring::History;
 use crate::runtime::sensing::calls::RecordingSettings;

@@ -1,22 +1,10 @@
-//! The request for a server's files, and its response.
+//! The response to a request for a server's files.
 
-use calls::{Held, MissingCalls, Part};
+use calls::{MissingCalls, Part};
 use log_format::ids::{HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
-use crate::runtime::resource_metrics::ring::{Gaps, History};
-
-/// Lists which parts of a server's files the requester has. The responder sends the rest.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct FilesRequest {
-    #[serde(rename = "vps")]
-    pub(super) server: ServerId,
-    /// `None` if the requester only wants to know whether the calls have changed.
-    pub(super) calls: Option<Held>,
-    /// `None` if the requester wants no metrics now.
-    #[serde(rename = "figures")]
-    pub(super) metrics: Option<Gaps>,
-}
+use crate::runtime::resource_metrics::ring::History;
 
 /// The parts of a server's files that the requester lacks.
 #[derive(Default, Serialize, Deserialize)]

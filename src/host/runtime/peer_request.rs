@@ -1,20 +1,19 @@
 //! Every request that a host sends to another over the bulk connection, and its bytes.
 //!
 //! A request is a prefix and a body. Hosts of different releases exchange them, so released bytes
-//! never change. [`super::bulk`] answers them.
+//! never change. `peers::bulk` answers them.
 
 use std::net::IpAddr;
 
 use api::ports::{CallQuery, HistoryStep, PhoneQuery};
 use bytes::Bytes;
+use calls::Held;
 use consensus::rt::bulk::BulkClient;
 use log_format::event::FileDigest;
 use log_format::ids::{HostId, SecretId, ServerId};
 use node::wire::{self, TestRequest, WireError};
 use projections::access::Caller;
 use serde::{Deserialize, Serialize};
-
-use crate::runtime::health::handover::FilesRequest;
 
 const CA_KEY: &[u8] = b"ca-key";
 /// The user's name follows.
@@ -97,6 +96,23 @@ pub(crate) enum PeerMetricsRequest {
     RecentLoad,
     Memory,
 }
+
+/// Lists which parts of a server's files the requester has. The responder sends the rest.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FilesRequest {
+    #[serde(rename = "vps")]
+    pub(crate) server: ServerId,
+    /// `None` if the requester only wants to know whether the calls have changed.
+    pub(crate) calls: Option<Held>,
+    /// `None` if the requester wants no metrics now.
+    #[serde(rename = "figures")]
+    pub(crate) metrics: Option<Gaps>,
+}
+
+/// The minutes and the hours that a ring lacks. Each of the two has the number of its first step,
+/// and a bitmap with one bit per step.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Gaps(pub(crate) [(u32, Vec<u32>); 2]);
 
 /// Why bytes are no request. The other host gets the text.
 #[derive(Debug, thiserror::Error)]
