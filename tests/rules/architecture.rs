@@ -156,9 +156,7 @@ fn violations(graph: &Graph) -> Vec<String> {
     let mut found = Vec::new();
     for (from, dependencies) in graph {
         let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| name == from) else {
-            found.push(format!(
-                "{from} is a package that ALLOWED does not list"
-            ));
+            found.push(format!("{from} is a package that ALLOWED does not list"));
             continue;
         };
         for to in dependencies {

@@ -300,8 +300,16 @@ fn contains_text(directory: &Path, text: &str) -> bool {
 /// Whether the checkpoints' file names the address of this block.
 fn contains_block(data: &Path, block: u32) -> bool {
     let address = (0x5000_0000 + block).to_be_bytes();
-    let bytes = fs::read(data.join(DIRECTORY).join("db")).expect("sled's file");
-    bytes.windows(address.len()).any(|window| window == address)
+    let directory = data.join(DIRECTORY);
+    let mut files = vec![directory.join("db")];
+    // sled keeps each large value in a file of its own.
+    for blob in fs::read_dir(directory.join("blobs")).expect("sled's folder") {
+        files.push(blob.expect("an entry").path());
+    }
+    files.iter().any(|file| {
+        let bytes = fs::read(file).expect("sled's file");
+        bytes.windows(address.len()).any(|window| window == address)
+    })
 }
 
 /// A temporary directory that is removed when the test ends.
