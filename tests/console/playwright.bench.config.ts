@@ -1,8 +1,8 @@
 import { defineConfig } from '@playwright/test';
-import base from './playwright.config.ts';
+import { shared } from './playwright.config.ts';
 
 const RESULTS = 'bench/test-results';
 process.env['PALISADE_RESULTS'] = RESULTS;
 
 /** Times the pages of a running host: `tests/bench/console.sh`. */
-export default defineConfig(base, { testDir: 'bench', reporter: 'list', outputDir: RESULTS });
+export default defineConfig(shared, { testDir: 'bench', reporter: 'list', outputDir: RESULTS });

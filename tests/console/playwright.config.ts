@@ -6,15 +6,8 @@ import { RUNS_ALL } from './support/share.ts';
 const base = process.env['PALISADE_CONSOLE'];
 if (base === undefined) throw new Error('PALISADE_CONSOLE must hold the address of a running console');
 
-export default defineConfig({
-  testDir: 'tests',
-  // All tests share one cluster. Those of protection need the attack while it is fresh, and those
-  // of access add the first user.
-  projects: [
-    { name: 'first', testDir: 'tests/protection' },
-    { name: 'others', testIgnore: ['**/tests/protection/*', '**/tests/access/*'] },
-    { name: 'last', testDir: 'tests/access' },
-  ],
+/** What the other configurations build on. */
+export const shared = defineConfig({
   // A test that is filtered out here is not listed, and counts neither as passed nor as skipped.
   grepInvert: RUNS_ALL ? [] : [/@extra/],
   workers: 1,
@@ -46,4 +39,15 @@ export default defineConfig({
       ],
     },
   },
+});
+
+export default defineConfig(shared, {
+  testDir: 'tests',
+  // All tests share one cluster. Those of protection need the attack while it is fresh, and those
+  // of access add the first user.
+  projects: [
+    { name: 'first', testDir: 'tests/protection' },
+    { name: 'others', testIgnore: ['**/tests/protection/*', '**/tests/access/*'] },
+    { name: 'last', testDir: 'tests/access' },
+  ],
 });

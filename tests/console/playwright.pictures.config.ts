@@ -1,8 +1,8 @@
 import { defineConfig } from '@playwright/test';
-import base from './playwright.config.ts';
+import { shared } from './playwright.config.ts';
 
 /** `make pictures`. The test starts the demo and signs in by itself. */
-export default defineConfig(base, {
+export default defineConfig(shared, {
   testDir: 'pictures',
   outputDir: 'pictures/test-results',
   globalSetup: [],

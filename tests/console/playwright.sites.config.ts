@@ -1,5 +1,5 @@
 import { defineConfig } from '@playwright/test';
-import base from './playwright.config.ts';
+import { shared } from './playwright.config.ts';
 
 const RESULTS = 'sites/test-results';
 process.env['PALISADE_RESULTS'] = RESULTS;
@@ -7,7 +7,7 @@ process.env['PALISADE_RESULTS'] = RESULTS;
 /**
  * The tests in `sites`, for two clusters that run containers. README.md says what they must have.
  */
-export default defineConfig(base, {
+export default defineConfig(shared, {
   testDir: 'sites',
   expect: { timeout: 60_000 },
   timeout: 480_000,
