@@ -293,7 +293,7 @@ impl Recipients<'_> {
     }
 }
 
-pub(crate) fn addresses_among(
+fn addresses_among(
     mail: &Mail,
     accounts: &Accounts,
     wants: fn(MailChoice) -> bool,

@@ -19,7 +19,6 @@ mod settings;
 mod stale_devices;
 mod state;
 
-pub(crate) use addressees::addresses_among;
 pub use addressees::{Recipients, may_get_alerts};
 pub use alerts::{ALERT_MAILS_PER_CUSTOMER, Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub(crate) use customers::{RATE_LIMITS, REPEAT_AFTER};
