@@ -293,11 +293,7 @@ impl Recipients<'_> {
     }
 }
 
-fn addresses_among(
-    mail: &Mail,
-    accounts: &Accounts,
-    wants: fn(MailChoice) -> bool,
-) -> Vec<String> {
+fn addresses_among(mail: &Mail, accounts: &Accounts, wants: fn(MailChoice) -> bool) -> Vec<String> {
     let mut addresses: BTreeSet<&String> = mail.notifications.recipients.iter().collect();
     addresses.retain(|listed| {
         accounts
