@@ -57,7 +57,8 @@ def build() -> bool:
         if built.returncode != 0:
             return False
         for made in map(json.loads, built.stdout.splitlines()):
-            if made.get("executable") and made["profile"]["test"]:
+            # A macro is tested through its users, and its empty program needs the compiler's libraries.
+            if made.get("executable") and made["profile"]["test"] and made["target"]["kind"] != ["proc-macro"]:
                 name = made["target"]["name"]
                 source = Path(made["target"]["src_path"]).relative_to(ROOT)
                 program = Program(made["executable"], str(Path(made["manifest_path"]).parent))
