@@ -41,13 +41,18 @@ export const shared = defineConfig({
   },
 });
 
+const FRESH_ATTACK = '**/protection/{an-attacker,attacks,blocks,dashboard,endpoints}.spec.ts';
+const EVERY_PAGE = '**/everybody.spec.ts';
+
 export default defineConfig(shared, {
   testDir: 'tests',
-  // All tests share one cluster. Those of protection need the attack while it is fresh, and those
-  // of access add the first user.
+  // All tests share one cluster. Some need the attack while it is fresh. The German pages are read
+  // before other tests write English notes into the log. Those of access add the first user.
   projects: [
-    { name: 'first', testDir: 'tests/protection' },
-    { name: 'others', testIgnore: ['**/tests/protection/*', '**/tests/access/*'] },
-    { name: 'last', testDir: 'tests/access' },
+    { name: 'attack', testMatch: FRESH_ATTACK },
+    { name: 'pages', testMatch: EVERY_PAGE },
+    { name: 'protection', testDir: 'tests/protection', testIgnore: FRESH_ATTACK },
+    { name: 'others', testIgnore: ['**/tests/protection/*', '**/tests/access/*', EVERY_PAGE] },
+    { name: 'access', testDir: 'tests/access' },
   ],
 });
