@@ -668,7 +668,7 @@ events! {
         /// A user wants mails about alerts, or none.
         0x0a0f AlertMailsChosen(AlertMailsChosen) {
             schema: 1, class: Audit, level: 16, group: Mail,
-            action: "notifications.choose", targets: ["user" in "email"], owner: System,
+            action: "notifications.choose", targets: ["user" in "email"], owner: User,
             subjects: [user], readers: Auditors,
             backup: History, undo: Lost(NEW_USER),
         }
@@ -1045,7 +1045,7 @@ events! {
         /// A new server has its volume already, in an adopted pool.
         0x0c34 ServerAdopted(ServerAdopted) as "VpsAdopted" {
             schema: 1, class: Audit, level: 12, group: Servers,
-            action: "vps.adopt", targets: ["vps"], owner: System,
+            action: "vps.adopt", targets: ["vps"], owner: Customer,
             subjects: [subject], readers: OfSubjects,
             backup: Not(LOST_SERVER), undo: Unconcerned,
         }
@@ -1401,7 +1401,7 @@ events! {
         /// A host that was alone has run a server from its recovery point.
         0x0c6b ServerRanAlone(ServerRanAlone) as "VpsRanAlone" {
             schema: 1, class: Audit, level: 17, group: Servers,
-            action: "vps.run-alone", targets: ["vps"], owner: System,
+            action: "vps.run-alone", targets: ["vps"], owner: Customer,
             subjects: [subject, host], readers: OfSubjects,
             backup: Not(LOST_SERVER), undo: Unconcerned,
         }
@@ -1414,14 +1414,14 @@ events! {
         /// A deleted server comes back.
         0x0c6d ServerUndeleted(ServerUndeleted) as "VpsUndeleted" {
             schema: 1, class: Audit, level: 17, group: Servers,
-            action: "vps.undelete", targets: ["vps"], owner: System,
+            action: "vps.undelete", targets: ["vps"], owner: Customer,
             subjects: [subject], readers: OfSubjects, shown_to_customer: true,
             backup: Not(LOST_POOLS), undo: Unconcerned,
         }
         /// The deletion of a server cannot be undone any more.
         0x0c6e ServerPurged(ServerPurged) as "VpsPurged" {
             schema: 1, class: Audit, level: 17, group: Servers,
-            action: "vps.purge", targets: ["vps"], owner: System,
+            action: "vps.purge", targets: ["vps"], owner: Customer,
             subjects: [subject], readers: OfSubjects, shown_to_customer: true,
             backup: Not(LOST_POOLS), undo: Remains,
         }
@@ -1434,14 +1434,14 @@ events! {
         /// A removed customer comes back.
         0x0c70 CustomerUndeleted(CustomerUndeleted) as "PartitionUndeleted" {
             schema: 1, class: Audit, level: 17, group: Servers,
-            action: "partition.undelete", targets: ["partition"], owner: System,
+            action: "partition.undelete", targets: ["partition"], owner: Customer,
             subjects: [customer], readers: AllCustomers,
             backup: History, undo: Unconcerned,
         }
         /// The removal of a customer cannot be undone any more.
         0x0c71 CustomerPurged(CustomerPurged) as "PartitionPurged" {
             schema: 1, class: Audit, level: 17, group: Servers,
-            action: "partition.purge", targets: ["partition" in "former"], owner: System,
+            action: "partition.purge", targets: ["partition" in "former"], owner: AllCustomers,
             subjects: [former], readers: AllCustomers,
             backup: History, undo: Remains,
         }
@@ -1545,7 +1545,7 @@ events! {
         /// A CA has revoked a certificate, or has declined to.
         0x0c8a CertificateRevoked(CertificateRevoked) {
             schema: 1, class: Audit, level: 18, group: Servers,
-            action: "certificate.revoke", targets: ["certificate" in "serial"], owner: System,
+            action: "certificate.revoke", targets: ["certificate" in "serial"], owner: Customer,
             subjects: [subject], readers: OfSubjects,
             backup: Not(LOST_CERTIFICATES), undo: Renewed,
         }
@@ -1565,14 +1565,14 @@ events! {
         /// A user has chosen the account for a server's test calls.
         0x0c90 TestCallSet(TestCallSet) {
             schema: 1, class: Audit, level: 18, group: Servers,
-            action: "vps.set-test-call", targets: ["vps"], owner: System,
+            action: "vps.set-test-call", targets: ["vps"], owner: Customer,
             subjects: [subject], readers: OfSubjects, shown_to_customer: true,
             backup: Not(LOST_SERVER), undo: Restored,
         }
         /// A host has made a test call to a server.
         0x0c91 TestCallMade(TestCallMade) {
             schema: 1, class: Audit, level: 18, group: Servers,
-            action: "vps.test-call", targets: ["vps"], owner: System,
+            action: "vps.test-call", targets: ["vps"], owner: Customer,
             subjects: [subject, task], readers: OfSubjects, shown_to_customer: true,
             backup: Not(LOST_SERVER), undo: Restored,
         }

@@ -124,6 +124,17 @@ impl Outcome {
     }
 }
 
+/// Records about a customer or a user that 0.3.0 gave to `system`.
+const ONCE_OWNED_BY_SYSTEM: [Kind; 7] = [
+    Kind::AlertMailsChosen,
+    Kind::ServerAdopted,
+    Kind::ServerRanAlone,
+    Kind::ServerUndeleted,
+    Kind::ServerPurged,
+    Kind::CustomerUndeleted,
+    Kind::CustomerPurged,
+];
+
 /// The version whose rules make a record.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Version {
@@ -140,6 +151,13 @@ impl Version {
                 event.kind(),
                 Kind::NetworkFenceSet | Kind::NetworkRoutingSet
             )
+    }
+
+    fn customers(self, envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
+        if self == Self::Earlier && ONCE_OWNED_BY_SYSTEM.contains(&main.kind()) {
+            return vec![SYSTEM.to_owned()];
+        }
+        record_customers(envelope, main, author)
     }
 
     fn targets(self, event: &Event) -> Vec<Target> {
@@ -245,7 +263,7 @@ impl Record {
                 .caller
                 .and_then(|caller| caller.request.as_deref())
                 .map(Request::of),
-            customers: record_customers(envelope, main, &author),
+            customers: version.customers(envelope, main, &author),
             targets: targets.collect(),
             changes: Vec::new(),
             result: Outcome::of(main),

@@ -44,6 +44,21 @@ fn a_fence_has_its_network_as_target_except_in_earlier_exports() {
 }
 
 #[test]
+fn the_undo_of_a_removal_belongs_to_its_customer_except_in_earlier_exports() {
+    let undeleted = CustomerUndeleted {
+        customer: "acme".into(),
+        removed_at: Timestamp::default(),
+        is_complete: true,
+    };
+    let record = last_record(vec![vec![undeleted.clone().into()]]);
+    assert_eq!(record.customers, ["acme"]);
+
+    let entry = envelope(1, vec![undeleted.into()]);
+    let earlier = Record::of_earlier_versions(LogIndex::new(1), &entry, &SettingHistory::default());
+    assert_eq!(earlier[0].customers, ["system"]);
+}
+
+#[test]
 fn an_unblock_by_token_names_the_token_and_its_owner() {
     let token = ApiTokenId::parse("Ab12Cd34").unwrap();
     let credential = Credential {
