@@ -49,13 +49,15 @@ fn arm_gateway_fence(fixture: &FailoverFixture) {
         report_probed_path(fixture, host, None);
     }
     fixture.report(A, Report::Due);
-    let stages =
-        {
-            let compute = &fixture.host.world.views().compute;
-            Vec::from_iter(compute.inventory().servers().filter_map(|server| {
-                Some((server.id, compute.failover().fence_of(server.id)?.since))
-            }))
-        };
+    let stages = {
+        let compute = &fixture.host.world.views().compute;
+        Vec::from_iter(compute.inventory().servers().filter_map(|server| {
+            Some((
+                server.id,
+                compute.networks().gateway_fence(server.id)?.since,
+            ))
+        }))
+    };
     fixture.report(B, Report::Fencing(FencingReport::Staged(stages)));
 }
 
@@ -68,6 +70,23 @@ async fn lan(fixture: &FailoverFixture) -> Value {
 async fn fence_of(fixture: &FailoverFixture, name: &str) -> Value {
     let server = fixture.get(&format!("vps/{name}")).await;
     json!([server["fence"], server["fence_reason"]])
+}
+
+#[tokio::test]
+async fn an_edit_of_a_fence_conflicts_only_with_edits_of_its_own_network() {
+    let fixture = on_one_switch().await;
+    let client = fixture.host.local_client();
+    let second = json!({ "name": "DMZ", "range": "10.9.0.0/24" });
+    client.post("/api/v1/networks", &second).await.ok();
+    let read = client.get("/api/v1/networks").await;
+    let editor = client.clone().with_header("if-match", read.header("etag"));
+    let majority = json!({ "fence": "majority" });
+    editor.patch("/api/v1/networks/LAN", &majority).await.ok();
+    editor.patch("/api/v1/networks/DMZ", &majority).await.ok();
+
+    let gateway = json!({ "fence": "gateway" });
+    let stale = editor.patch("/api/v1/networks/LAN", &gateway).await;
+    assert_eq!(stale.status.as_u16(), 412);
 }
 
 #[tokio::test]

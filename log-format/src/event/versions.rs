@@ -90,6 +90,8 @@ pub enum Feature {
     TollStops,
     /// A failed update that has changed nothing is not rolled back.
     UnchangedUpdates,
+    /// An edit of a fence or a route conflicts only with edits of the same network.
+    EditsByNetwork,
 }
 
 impl Feature {
@@ -124,6 +126,7 @@ impl Feature {
             | Self::PhonesWay
             | Self::TollStops
             | Self::UnchangedUpdates
+            | Self::EditsByNetwork
             | Self::ChosenSettings => 18,
         };
         Level::new(first_level) <= level

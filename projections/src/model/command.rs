@@ -21,7 +21,7 @@ use log_format::time::Timestamp;
 use super::compute::command::ComputeCommand;
 use super::host_addresses;
 use super::state::Model;
-use crate::access::{Caller, sessions};
+use crate::access::{Caller, Rights, sessions};
 use crate::cluster::{Times, authorities, chapters, hosts, join_tokens, settings};
 use crate::common::{AlertKind, Refused, Rejection};
 use crate::inventory::endpoints;
@@ -502,8 +502,14 @@ impl Command {
         block_id(self.id, 0)
     }
 
-    /// The events that follow from the command, or why it is refused.
-    pub(crate) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
+    /// The events that follow from the command, or why it is refused. `rights` are those of its
+    /// user; a command without one may do everything.
+    pub(crate) fn decide(
+        &self,
+        model: &Model,
+        rights: Option<&Rights>,
+        now: Times,
+    ) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
         let protection = &model.protection();
         let observer = denylist::Observer {
@@ -512,6 +518,7 @@ impl Command {
         };
         let by = self.by.actor.clone();
         let at = now.log;
+        let rights = || rights.cloned().unwrap_or_else(Rights::all);
         match self.body.clone() {
             CommandBody::Observe(event) => {
                 Ok(denylist::observe(protection, event, id, observer, at))
@@ -681,10 +688,10 @@ impl Command {
             }
             CommandBody::Account(requested) => self.change_accounts(model, *requested, now),
             CommandBody::Mail(requested) => {
-                super::messages::decide_mail(model, self, *requested, now)
+                super::messages::decide_mail(model, self, rights(), *requested, now)
             }
             CommandBody::Compute(command) => {
-                super::compute::dispatch::decide(model, self, *command, now)
+                super::compute::dispatch::decide(model, self, rights(), *command, now)
             }
             CommandBody::RaiseLevel(raised) => Ok(vec![raised.into()]),
             CommandBody::RecordClock(ahead) => Ok(vec![ahead.into()]),

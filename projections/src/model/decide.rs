@@ -52,8 +52,10 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
         log: model.next_accepted_at(now.log),
         ..now
     };
-    let mut events = command.decide(model, now)?;
-    model.edits.refuse_stale_edit(&command.by, &events)?;
+    let mut events = command.decide(model, rights.as_ref(), now)?;
+    model
+        .edits
+        .refuse_stale_edit(&command.by, &events, model.level())?;
     // Each part has had its consequences added already, since the next part builds on them.
     if !matches!(command.body, CommandBody::Together(_)) {
         add_consequences(model, &command.body, &mut events, now);
@@ -92,7 +94,7 @@ pub(super) fn add_consequences(
 /// Decides on an observation again, with other settings. An observation is never refused.
 pub(crate) fn decide_again(model: &Model, observation: &Command, at: Timestamp) -> Vec<Event> {
     observation
-        .decide(model, Times { log: at, clock: at })
+        .decide(model, None, Times { log: at, clock: at })
         .unwrap_or_default()
 }
 

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use log_format::envelope::Envelope;
-use log_format::event::{AccountEvent, Event, EventSubject, HttpRequest, Kind, Text};
-use log_format::ids::LogIndex;
+use log_format::event::{AccountEvent, Event, EventSubject, Feature, HttpRequest, Kind, Text};
+use log_format::ids::{Level, LogIndex};
 use serde::{Deserialize, Serialize};
 
 use crate::access::Caller;
@@ -47,15 +47,16 @@ pub(crate) struct Edits {
 }
 
 /// The resource that an event changes. A list of addresses counts as one resource.
-fn edited_resource(event: &Event) -> Option<String> {
+fn edited_resource(event: &Event, level: Level) -> Option<String> {
     if NO_EDITS.contains(&event.kind()) {
         return None;
     }
     // Saved states hold this key, and each version must fold them to the same bytes.
-    if matches!(
+    let is_fence_or_route = matches!(
         event.kind(),
         Kind::NetworkFenceSet | Kind::NetworkRoutingSet
-    ) {
+    );
+    if is_fence_or_route && !Feature::EditsByNetwork.is_enabled_at(level) {
         return Some(format!("settings {}", event.kind().name()));
     }
     let target = main_target(event)?;
@@ -89,10 +90,10 @@ fn request_of(envelope: &Envelope) -> Option<&HttpRequest> {
 }
 
 impl Edits {
-    pub(crate) fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
+    pub(crate) fn evolve(&mut self, index: LogIndex, envelope: &Envelope, level: Level) {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         if let Some(request) = request_of(envelope) {
-            let edited = events().filter_map(edited_resource);
+            let edited = events().filter_map(|event| edited_resource(event, level));
             self.last.extend(
                 edited.map(|edited_resource| (edited_resource, (index, request.id.clone()))),
             );
@@ -100,7 +101,8 @@ impl Edits {
         for removal in
             events().filter(|event| matches!(event.kind(), Kind::ServerRemoved | Kind::UserRemoved))
         {
-            edited_resource(removal).and_then(|edited_resource| self.last.remove(&edited_resource));
+            edited_resource(removal, level)
+                .and_then(|edited_resource| self.last.remove(&edited_resource));
         }
         if self.last.len() > MAX_EDITED {
             let mut entries = Vec::from_iter(self.last.values().map(|(at, _)| *at));
@@ -111,7 +113,12 @@ impl Edits {
     }
 
     /// Refuses events about something that has changed since the caller read it.
-    pub(super) fn refuse_stale_edit(&self, by: &Caller, events: &[Event]) -> Result<(), Refused> {
+    pub(super) fn refuse_stale_edit(
+        &self,
+        by: &Caller,
+        events: &[Event],
+        level: Level,
+    ) -> Result<(), Refused> {
         let Some(read_at) = by.read_at else {
             return Ok(());
         };
@@ -125,7 +132,10 @@ impl Edits {
                     read_at < *at && !is_same_request(id)
                 })
         };
-        if events.iter().filter_map(edited_resource).any(is_changed) {
+        let mut edited = events
+            .iter()
+            .filter_map(|event| edited_resource(event, level));
+        if edited.any(is_changed) {
             let advice = "another request has changed this since you read it; read it again, and repeat your change";
             return Err(Refused::conflict("version_conflict", advice.to_owned()));
         }

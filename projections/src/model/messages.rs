@@ -89,15 +89,10 @@ pub(super) fn queue_messages(
 pub(super) fn decide_mail(
     model: &Model,
     command: &Command,
+    rights: Rights,
     requested: MailEvent,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
-    let rights = match &command.by.credential {
-        Some(credential) => model
-            .accounts
-            .rights(&model.sessions, credential, now.clock)?,
-        None => Rights::all(),
-    };
     let rules = Rules {
         mail: &model.mail,
         accounts: &model.accounts,

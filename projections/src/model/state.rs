@@ -153,7 +153,7 @@ impl Model {
             }
         }
         self.dedupe.evolve(index, envelope);
-        self.edits.evolve(index, envelope);
+        self.edits.evolve(index, envelope, self.level());
         self.applied = index;
         self.last_accepted_at = self.last_accepted_at.max(at);
     }

@@ -62,8 +62,8 @@ fn decide_part(draft: &Model, part: &Command, now: Times) -> Result<Vec<Event>, 
         )
         .into());
     }
-    rights::check_rights(draft, part, now.clock)?;
-    let mut events = part.decide(draft, now)?;
+    let rights = rights::check_rights(draft, part, now.clock)?;
+    let mut events = part.decide(draft, rights.as_ref(), now)?;
     super::decide::add_consequences(draft, &part.body, &mut events, now);
     Ok(events)
 }

@@ -22,16 +22,10 @@ use crate::tasks::Rules;
 pub(crate) fn decide(
     model: &Model,
     command: &Command,
+    rights: Rights,
     compute_command: ComputeCommand,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
-    let credential = command.by.credential.as_ref();
-    let rights = credential.map(|credential| {
-        model
-            .accounts
-            .rights(&model.sessions, credential, now.clock)
-    });
-    let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let keeps_settings = keeps_settings(&compute_command);
     let compute = &model.compute;
     let base = inventory::Rules {
