@@ -15,7 +15,7 @@ use super::schedule_state::ScheduleState;
 use super::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
 use crate::access::forbid_unless;
 use crate::common::{Calendar, RefusalText, Refused};
-use crate::inventory::{Decided, HOUR, check_cycle, check_name, check_range, snapshot_leftover};
+use crate::inventory::{Decided, check_cycle, check_name, check_range, snapshot_leftover};
 
 /// The limit for each of three counts: schedules made by users, customers' schedules that follow
 /// the defaults, and datasets.
@@ -32,7 +32,8 @@ impl ScheduleState {
     /// The maximum age of a recovery point for an automatic failover: the configured one, or else
     /// two replication cycles plus an hour.
     pub fn max_point_age(&self, cycle_minutes: u16) -> Duration {
-        let default_age = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
+        let default_age =
+            Duration::from_secs(u64::from(cycle_minutes) * 120) + Duration::from_hours(1);
         self.failover
             .max_age_seconds
             .map_or(default_age, |seconds| Duration::from_secs(seconds.into()))

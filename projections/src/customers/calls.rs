@@ -71,7 +71,7 @@ impl<'a> Customers<'a> {
     }
 
     /// What the provider has set for a customer as the response to toll fraud.
-    pub(crate) fn toll_fraud_response(self, customer: &str) -> Option<&'a CustomerTollFraudSet> {
+    pub fn toll_fraud_response(self, customer: &str) -> Option<&'a CustomerTollFraudSet> {
         self.state.toll_fraud_settings.get(customer)
     }
 }

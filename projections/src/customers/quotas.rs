@@ -12,7 +12,10 @@ use log_format::ids::ServerId;
 use super::{Customers, Fold, Rules};
 use crate::access::{Accounts, SYSTEM};
 use crate::common::{RefusalText, Refused};
-use crate::inventory::{Decided, MAX_RESTORE_TESTS, Task};
+use crate::inventory::{Decided, Task};
+
+/// The most concurrent restore tests that one customer may request.
+const MAX_RESTORE_TESTS: usize = 2;
 
 /// The CPUs that a server without a limit counts as in a quota.
 const NOMINAL_CPUS: Cpus = Cpus(100);

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 use super::{Failover, Fold, Rules};
 use crate::copies::ScheduleState;
-use crate::inventory::{FAILOVER_REASON, HOUR, OutageReason, Recovery, Requirements, Server, Task};
+use crate::inventory::{FAILOVER_REASON, OutageReason, Recovery, Requirements, Server, Task};
 
 /// The most failovers of one server within an hour, unless a user has moved it in between. A server
 /// that crashes its hosts must not be passed from host to host for ever.
@@ -224,7 +224,7 @@ impl<'a> Failover<'a> {
         let recent = server
             .failovers
             .iter()
-            .filter(|(at, _)| now.since(*at) < HOUR)
+            .filter(|(at, _)| now.since(*at) < Duration::from_hours(1))
             .count();
         #[cfg(bug = "failover_in_a_circle")]
         let recent = if log_format::planted::is_on("failover_in_a_circle") {

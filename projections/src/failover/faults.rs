@@ -1,16 +1,8 @@
 //! Records the faults of hosts that still answer. A fault can begin a failover.
 
 use log_format::event::{Event, FaultObserved, HostFault, PoolRef};
-use log_format::time::Timestamp;
 
-use super::{Failover, Rules};
-
-impl Failover<'_> {
-    /// When any host last recovered a lost uplink. Other hosts may be about to recover theirs.
-    pub fn uplink_back_at(self) -> Timestamp {
-        self.networks().last_uplink_return()
-    }
-}
+use super::Rules;
 
 impl Rules<'_> {
     /// Records a fault. A host reports its own uplinks and pools. A host that has stalled cannot

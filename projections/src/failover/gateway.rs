@@ -49,25 +49,10 @@ impl FenceGap {
 }
 
 impl<'a> Failover<'a> {
-    /// How a network is to be fenced.
-    pub fn network_fence(self, network: &ServerNetwork) -> NetworkFence {
-        self.networks().configured_fence(network)
-    }
-
     /// Whether a network has a gateway that could fence its servers: one that is neither a host nor
     /// a guest.
     pub fn has_single_gateway(self, network: &ServerNetwork) -> bool {
         self.networks().is_probed(network) && !self.networks().is_gateway_a_host(network)
-    }
-
-    /// The key with which hosts sign their frames.
-    pub fn fence_key(self) -> Option<&'a Sealed> {
-        self.networks().frame_key()
-    }
-
-    /// How a server is fenced by its gateway; `None`: it has the majority's lease, or none.
-    pub fn fence_of(self, server: ServerId) -> Option<&'a GatewayFence> {
-        self.networks().gateway_fence(server)
     }
 
     /// The name of the network of each server that its gateway fences.
@@ -79,7 +64,8 @@ impl<'a> Failover<'a> {
 
     /// Whether a server stays on the network for as long as its gateway answers.
     pub fn is_gateway_fence_armed(self, server: ServerId) -> bool {
-        self.fence_of(server)
+        self.networks()
+            .gateway_fence(server)
             .is_some_and(|fence| fence.stage == FenceStage::Armed)
     }
 
@@ -87,7 +73,8 @@ impl<'a> Failover<'a> {
     pub fn is_kept_by_gateway(self, server: &Server) -> bool {
         self.needs_claims(server)
             && self
-                .fence_of(server.id)
+                .networks()
+                .gateway_fence(server.id)
                 .is_some_and(|fence| fence.stage != FenceStage::Disarming)
     }
 
@@ -113,7 +100,7 @@ impl<'a> Failover<'a> {
         };
         let host = server.place.host;
         let name = network.name.as_str();
-        if self.network_fence(network) == NetworkFence::Majority {
+        if self.networks().configured_fence(network) == NetworkFence::Majority {
             return Some(FenceGap::Chosen);
         }
         if !self.inventory().has_leases(host) || !self.inventory().leases_of(host).policy.unplugs {
@@ -165,7 +152,7 @@ impl<'a> Failover<'a> {
             .addresses()
             .next()
             .map(|address| (&address.network, address.address));
-        let next = match self.fence_of(server.id) {
+        let next = match self.networks().gateway_fence(server.id) {
             None => (self.is_leased(server) && self.fence_gap(server).is_none())
                 .then_some(FenceStage::Arming),
             Some(fence) if fence.stage == FenceStage::Disarming => None,
@@ -240,7 +227,7 @@ impl<'a> Failover<'a> {
     /// gateway to answer.
     pub(super) fn could_probe_server(self, server: &Server, standby: HostId) -> bool {
         let fence = if self.needs_claims(server) {
-            self.fence_of(server.id)
+            self.networks().gateway_fence(server.id)
         } else {
             None
         };
@@ -254,11 +241,13 @@ impl<'a> Failover<'a> {
 
     /// Whether a server's host is known not to receive the claims of a standby.
     pub(super) fn misses_claims_of(self, server: &Server, standby: HostId) -> bool {
-        self.fence_of(server.id).is_some_and(|fence| {
-            self.networks()
-                .receives_broadcasts_of(server.place.host, standby, &fence.network)
-                == Some(false)
-        })
+        self.networks()
+            .gateway_fence(server.id)
+            .is_some_and(|fence| {
+                self.networks()
+                    .receives_broadcasts_of(server.place.host, standby, &fence.network)
+                    == Some(false)
+            })
     }
 
     /// The servers whose fencing by their gateway should begin or end now.
@@ -305,8 +294,8 @@ impl Rules<'_> {
     pub(crate) fn record_fencing(self, report: FencingReport) -> Option<Vec<Event>> {
         match report {
             FencingReport::Key(key) => self
-                .failover()
-                .fence_key()
+                .networks()
+                .frame_key()
                 .is_none()
                 .then(|| vec![FenceKeySet { key }.into()]),
             FencingReport::Paths(paths) => Some(self.network_rules().record_paths(paths)),
@@ -335,8 +324,8 @@ impl Rules<'_> {
         let next = |(id, since): &(ServerId, Timestamp)| {
             self.server_rules().server_of_reporter(*id)?;
             match self
-                .failover()
-                .fence_of(*id)
+                .networks()
+                .gateway_fence(*id)
                 .filter(|fence| fence.since == *since)?
                 .stage
             {
@@ -358,7 +347,9 @@ impl Rules<'_> {
                 .inventory()
                 .server(*id)
                 .is_some_and(|server| server.place.host == *holder && *holder != host);
-            recorded_answer != *answer && is_on_holder && self.failover().fence_of(*id).is_some()
+            recorded_answer != *answer
+                && is_on_holder
+                && self.failover().networks().gateway_fence(*id).is_some()
         };
         let events = |answer| {
             let entries = answers

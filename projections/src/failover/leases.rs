@@ -147,7 +147,7 @@ impl<'a> Failover<'a> {
     /// Whether a takeover has to claim the server on its guest network, because the gateway may
     /// renew the server's lease.
     pub fn needs_claims(self, server: &Server) -> bool {
-        self.fence_of(server.id).is_some() && !self.is_off_for_certain(server)
+        self.networks().gateway_fence(server.id).is_some() && !self.is_off_for_certain(server)
     }
 
     /// The deadline by which a takeover's target must have fenced the server by claiming it.

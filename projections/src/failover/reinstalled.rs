@@ -9,14 +9,10 @@ use crate::common::Refused;
 use crate::inventory::{Decided, Task, leftover_in};
 
 impl<'a> Failover<'a> {
-    /// The pools that a reinstalled host had before, and has yet to adopt.
-    pub fn awaited_pools(self, host: HostId) -> &'a [Pool] {
-        self.inventory().pools_to_adopt(host)
-    }
-
     /// Whether a host has no pool yet, and this one may be about to come back with its data.
     pub fn awaits_pool(self, place: &PoolRef) -> bool {
-        self.awaited_pools(place.host)
+        self.inventory()
+            .pools_to_adopt(place.host)
             .iter()
             .any(|pool| pool.name == place.pool)
             && self

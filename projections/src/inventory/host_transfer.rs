@@ -37,7 +37,7 @@ impl HostTransfer {
 
 impl Inventory {
     /// The pools that a reinstalled host had before, and has yet to adopt.
-    pub(crate) fn pools_to_adopt(&self, host: HostId) -> &[Pool] {
+    pub fn pools_to_adopt(&self, host: HostId) -> &[Pool] {
         self.awaited_pools.get(&host).map_or(&[], Vec::as_slice)
     }
 

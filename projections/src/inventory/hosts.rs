@@ -15,8 +15,6 @@ use super::Inventory;
 use super::server::Server;
 use super::task::Task;
 
-pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
-
 /// How long after a cold start a failover waits for a host that is late.
 pub const COLD_START_WAIT: Duration = Duration::from_secs(180);
 

@@ -18,9 +18,6 @@ use super::task::Task;
 use crate::access::SYSTEM;
 use crate::common::{RefusalText, Refused};
 
-/// The most images of a cluster.
-pub(crate) const MAX_IMAGES: usize = 512;
-
 /// The most customers that an image is offered to by name.
 const MAX_CUSTOMERS_PER_IMAGE: usize = 1_000;
 

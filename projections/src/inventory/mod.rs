@@ -66,16 +66,16 @@ pub use faults::OutageReason;
 pub(crate) use history::{DAY, History};
 pub use history::{EffectiveDefaults, TestTimes};
 pub(crate) use host_transfer::HostTransfer;
+pub(crate) use hosts::FAILOVER_REASON;
 pub use hosts::{COLD_START_WAIT, EngineHost, HostLeases};
-pub(crate) use hosts::{FAILOVER_REASON, HOUR};
 pub use images::AddedImage;
-pub(crate) use images::{MAX_IMAGES, engine_for};
+pub(crate) use images::engine_for;
 pub(crate) use leftovers::{last_snapshots_of, leftover_in, snapshot_leftover};
 pub(crate) use limits::Imposed;
 pub use limits::Limits;
 pub(crate) use options::{check_option, is_looser, normalised};
 pub(crate) use placement::Requirements;
-pub(crate) use pools::{MAX_PURGED_WITH_POOL, check_disks, check_pool_size};
+pub(crate) use pools::check_pool_size;
 pub(crate) use ports::{
     TOO_MANY_RULES, TOO_MANY_SOURCES, collides, exceeded_limit, is_valid_port_range,
     normalized_sources, source_error,
@@ -90,7 +90,6 @@ pub use service::{RecordedTestCall, TestCalls};
 pub use shared_pools::Recovery;
 pub(crate) use steps::task_planned_event;
 pub use task::{StepResult, Task};
-pub(crate) use task_limits::MAX_RESTORE_TESTS;
 pub use task_rules::MAX_DEADLINE_SECONDS;
 pub(crate) use task_rules::{is_transient, server_busy_error};
 pub use values::{CYCLES, DEFAULT_GRACE, DEFAULT_MEMORY, MAX_GRACE};

@@ -15,12 +15,6 @@ use crate::common::{RefusalText, Refused};
 /// The most pools that one host can have.
 const MAX_POOLS: usize = 32;
 
-/// The most deleted servers that are purged with a pool, since a log entry holds 1,024 events.
-pub(crate) const MAX_PURGED_WITH_POOL: usize = 400;
-
-/// The longest name of a disk, in bytes.
-const MAX_DISK_BYTES: usize = 200;
-
 /// The smallest and the largest size of a loop file, in bytes. btrfs needs the minimum, and the
 /// maximum is beyond what file systems can hold.
 const LOOP_FILE_BYTES: std::ops::RangeInclusive<u64> = 256 << 20..=1 << 50;
@@ -135,31 +129,6 @@ impl Rules<'_> {
                 Err(Refused::conflict("still_in_use", detail))
             })
     }
-}
-
-/// Validates the names of disks, since they become arguments of the file system's tools.
-pub(crate) fn check_disks(old: &str, new: &str) -> Result<(), Refused> {
-    let is_plain = |name: &str| {
-        let has_plain_bytes = name
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"/-_.:+".contains(&byte));
-        has_plain_bytes && (1..=MAX_DISK_BYTES).contains(&name.len()) && !name.starts_with('-')
-    };
-    if !is_plain(old) {
-        return Err(Refused::invalid(
-            "old_disk",
-            old,
-            "is no disk; name one such as /dev/sdb, or missing",
-        ));
-    }
-    if !is_plain(new) || !new.starts_with("/dev/") {
-        return Err(Refused::invalid(
-            "new_disk",
-            new,
-            "is no disk; name an empty one, such as /dev/sdc",
-        ));
-    }
-    Ok(())
 }
 
 pub(crate) fn check_pool_size(field: &'static str, bytes: u64) -> Result<(), Refused> {

@@ -17,9 +17,6 @@ const MAX_TASKS_WHEN_CROWDED: usize = 4;
 /// No customer gets a task while the cluster has this many. The rest is reserved for the provider.
 const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_TASKS / 8 * 7;
 
-/// The most concurrent restore tests that one customer may request.
-pub(crate) const MAX_RESTORE_TESTS: usize = 2;
-
 impl Task {
     pub(crate) fn is_of_customer(&self, customer: &str) -> bool {
         self.subject

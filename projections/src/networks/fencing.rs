@@ -155,7 +155,7 @@ impl<'a> Networks<'a> {
     }
 
     /// How a network is to be fenced.
-    pub(crate) fn configured_fence(self, network: &ServerNetwork) -> NetworkFence {
+    pub fn configured_fence(self, network: &ServerNetwork) -> NetworkFence {
         self.probed_network(network)
             .map(|probed| probed.fence)
             .unwrap_or_default()
@@ -184,11 +184,12 @@ impl<'a> Networks<'a> {
     }
 
     /// The key with which hosts sign their frames.
-    pub(crate) const fn frame_key(self) -> Option<&'a Sealed> {
+    pub const fn frame_key(self) -> Option<&'a Sealed> {
         self.state.fencing.key.as_ref()
     }
 
-    pub(crate) fn gateway_fence(self, server: ServerId) -> Option<&'a GatewayFence> {
+    /// How a server is fenced by its gateway; `None`: it has the majority's lease, or none.
+    pub fn gateway_fence(self, server: ServerId) -> Option<&'a GatewayFence> {
         self.state.fencing.servers.get(&server)
     }
 

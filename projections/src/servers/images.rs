@@ -6,9 +6,10 @@ use log_format::event::{Privilege, TaskKind};
 use super::Rules;
 use super::command::NewImage;
 use crate::common::Refused;
-use crate::inventory::{
-    Decided, MAX_IMAGES, Requirements, Task, check_image_source, check_name, engine_for,
-};
+use crate::inventory::{Decided, Requirements, Task, check_image_source, check_name, engine_for};
+
+/// The most images of a cluster.
+const MAX_IMAGES: usize = 512;
 
 impl Rules<'_> {
     pub(crate) fn add_image(

@@ -4,7 +4,13 @@ use log_format::event::{PoolChange, PoolRef, Privilege, PurgeCause, RecoveryPoin
 
 use super::Rules;
 use crate::common::Refused;
-use crate::inventory::{Decided, MAX_PURGED_WITH_POOL, check_disks, check_pool_size};
+use crate::inventory::{Decided, check_pool_size};
+
+/// The most deleted servers that are purged with a pool, since a log entry holds 1,024 events.
+const MAX_PURGED_WITH_POOL: usize = 400;
+
+/// The longest name of a disk, in bytes.
+const MAX_DISK_BYTES: usize = 200;
 
 impl Rules<'_> {
     pub(crate) fn change_pool(self, place: PoolRef, change: PoolChange) -> Decided {
@@ -48,4 +54,29 @@ impl Rules<'_> {
             .map(|kept| self.purge(kept, PurgeCause::Asked));
         Ok(purged.collect::<Result<Vec<_>, _>>()?.concat())
     }
+}
+
+/// Validates the names of disks, since they become arguments of the file system's tools.
+fn check_disks(old: &str, new: &str) -> Result<(), Refused> {
+    let is_plain = |name: &str| {
+        let has_plain_bytes = name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"/-_.:+".contains(&byte));
+        has_plain_bytes && (1..=MAX_DISK_BYTES).contains(&name.len()) && !name.starts_with('-')
+    };
+    if !is_plain(old) {
+        return Err(Refused::invalid(
+            "old_disk",
+            old,
+            "is no disk; name one such as /dev/sdb, or missing",
+        ));
+    }
+    if !is_plain(new) || !new.starts_with("/dev/") {
+        return Err(Refused::invalid(
+            "new_disk",
+            new,
+            "is no disk; name an empty one, such as /dev/sdc",
+        ));
+    }
+    Ok(())
 }

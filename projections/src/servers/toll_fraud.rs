@@ -61,11 +61,6 @@ impl TollGap {
 }
 
 impl<'a> Servers<'a> {
-    /// The provider's toll fraud settings for a customer.
-    pub fn toll_fraud_settings_of(self, customer: &str) -> Option<&'a CustomerTollFraudSet> {
-        self.customers().toll_fraud_response(customer)
-    }
-
     /// The mode of the rule `account-fraud`: the server's, else its customer's, else the cluster's.
     pub fn fraud_mode(self, spec: &ServerSpec, settings: &Settings) -> RuleMode {
         let server_mode = spec
@@ -75,14 +70,15 @@ impl<'a> Servers<'a> {
             .find(|(rule, _)| *rule == Rule::AccountFraud)
             .map(|(_, mode)| *mode);
         server_mode
-            .or_else(|| self.toll_fraud_settings_of(&spec.customer)?.mode)
+            .or_else(|| self.customers().toll_fraud_response(&spec.customer)?.mode)
             .unwrap_or(settings.mode_of(Rule::AccountFraud))
     }
 
     /// The countries that a server may always call: its own list and that of its customer, sorted.
     pub fn always_called(self, spec: &ServerSpec) -> Vec<Country> {
         let of_customer = self
-            .toll_fraud_settings_of(&spec.customer)
+            .customers()
+            .toll_fraud_response(&spec.customer)
             .map_or(&[][..], |fraud_set| &fraud_set.always_call.0);
         let mut countries = [spec.always_call(), of_customer].concat();
         countries.sort();
@@ -387,8 +383,12 @@ impl Rules<'_> {
             return Err(Refused::invalid("always_call", &given, advice));
         }
         Ok(Vec::from_iter(
-            (self.servers().toll_fraud_settings_of(&set.customer) != Some(&set))
-                .then(|| set.into()),
+            (self
+                .servers()
+                .customers()
+                .toll_fraud_response(&set.customer)
+                != Some(&set))
+            .then(|| set.into()),
         ))
     }
 }

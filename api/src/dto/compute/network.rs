@@ -140,7 +140,12 @@ impl ComputeView<'_> {
             .is_none()
             || self.compute.failover().has_single_gateway(network)
         {
-            true => self.compute.failover().network_fence(network).name().into(),
+            true => self
+                .compute
+                .networks()
+                .configured_fence(network)
+                .name()
+                .into(),
             false => Fence::Majority,
         }
     }

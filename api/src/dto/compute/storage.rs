@@ -68,8 +68,8 @@ impl ComputeView<'_> {
             pools: pools.collect(),
             awaited_pools: self
                 .compute
-                .failover()
-                .awaited_pools(host)
+                .inventory()
+                .pools_to_adopt(host)
                 .iter()
                 .map(|pool| escape_for_display(&pool.name))
                 .collect(),

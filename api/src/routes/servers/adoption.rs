@@ -69,7 +69,7 @@ async fn adopt_pool(
         (
             answer,
             pools,
-            views.compute.failover().awaited_pools(host).to_vec(),
+            views.compute.inventory().pools_to_adopt(host).to_vec(),
         )
     };
     if let Some(pool) = pools.iter().find(|pool| is_pool_at_path(pool, &path)) {

@@ -9,7 +9,7 @@ use crate::inventory::{AlertContext, AlertTarget, Findings, with_servers};
 
 pub(crate) fn find(context: AlertContext<'_>, failover: Failover<'_>, findings: &mut Findings) {
     for row in context.hosts.rows() {
-        let awaited = failover.awaited_pools(row.host).iter();
+        let awaited = failover.inventory().pools_to_adopt(row.host).iter();
         findings.found.extend(
             awaited.filter_map(|pool| awaited_pool_alert(context, failover, row.host, pool)),
         );

@@ -106,7 +106,10 @@ impl Lapses {
                 // When a switch or a router comes back, the hosts regain their uplinks one after
                 // the other.
                 Some((OutageReason::Uplink, since)) => {
-                    leader.log_now.since(since.max(failover.uplink_back_at())) >= FAULT_SETTLES
+                    leader
+                        .log_now
+                        .since(since.max(failover.networks().last_uplink_return()))
+                        >= FAULT_SETTLES
                 }
                 None => false,
             };

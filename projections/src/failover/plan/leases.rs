@@ -618,7 +618,8 @@ impl Leases {
                 let is_arming = |id| {
                     context
                         .failover
-                        .fence_of(id)
+                        .networks()
+                        .gateway_fence(id)
                         .is_some_and(|fence| fence.stage == FenceStage::Arming)
                 };
                 staged.retain(|(id, _)| self.unplugs == Some(true) || !is_arming(*id));

@@ -90,7 +90,7 @@ impl Watch {
         });
         for (server, mode) in servers_to_probe
             .chain(servers_to_claim)
-            .filter(|(server, _)| failover.fence_of(server.id).is_some())
+            .filter(|(server, _)| failover.networks().gateway_fence(server.id).is_some())
         {
             let order = order_for(
                 failover,
@@ -122,7 +122,7 @@ impl Watch {
     /// The servers to probe with SIP. Only those that are known to speak SIP are probed.
     fn sip_targets(&self, failover: Failover<'_>) -> Vec<SipTarget> {
         let target = |server: &Server| {
-            let fence = failover.fence_of(server.id)?;
+            let fence = failover.networks().gateway_fence(server.id)?;
             let port = match failover.inventory().required_check(server)? {
                 HealthCheckSetting::Sip(port) => port,
                 HealthCheckSetting::Auto
@@ -163,7 +163,7 @@ impl Watch {
     }
 
     fn is_standby_for(&self, failover: Failover<'_>, server: &Server) -> bool {
-        failover.fence_of(server.id).is_some()
+        failover.networks().gateway_fence(server.id).is_some()
             && failover.standbys(server).any(|host| host == self.host)
     }
 
@@ -398,10 +398,11 @@ fn order_for(
             .map(|address| (&address.network, address.address))
     };
     let (network, address) = failover
-        .fence_of(server.id)
+        .networks()
+        .gateway_fence(server.id)
         .map(|fence| (&fence.network, fence.address))
         .or_else(first_address)?;
-    let is_probed = failover.fence_of(server.id).is_some()
+    let is_probed = failover.networks().gateway_fence(server.id).is_some()
         || failover
             .networks()
             .is_probed(failover.networks().network(network)?);

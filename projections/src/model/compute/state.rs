@@ -125,7 +125,12 @@ impl Compute {
             .chain(self.customers().keys_of_test_accounts())
             .chain(self.copies().keys_of_repositories())
             .chain(of_sites)
-            .chain(self.failover().fence_key().map(|sealed| sealed.key))
+            .chain(
+                self.failover()
+                    .networks()
+                    .frame_key()
+                    .map(|sealed| sealed.key),
+            )
             .chain(self.networks().keys_of_certificates())
             .collect()
     }

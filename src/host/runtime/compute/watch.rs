@@ -135,8 +135,8 @@ impl WatchTask {
             .host
             .views()
             .compute
-            .failover()
-            .fence_key()
+            .networks()
+            .frame_key()
             .cloned();
         let secrets = &self.engines.secrets;
         match sealed {

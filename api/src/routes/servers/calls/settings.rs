@@ -85,8 +85,8 @@ fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> 
     let views = call.app.ports.reads.views();
     let settings = views
         .compute
-        .servers()
-        .toll_fraud_settings_of(&customer)
+        .customers()
+        .toll_fraud_response(&customer)
         .cloned()
         .unwrap_or_default();
     let always_call = settings

@@ -63,7 +63,8 @@ impl Lists {
                 lists.add_replicated(failover, server, spent.get(&server.id));
             }
             let changing = failover
-                .fence_of(server.id)
+                .networks()
+                .gateway_fence(server.id)
                 .filter(|fence| fence.stage != FenceStage::Armed);
             lists
                 .staged
@@ -139,7 +140,8 @@ impl Lists {
         }
         self.renewed.push((server.id, server.profile.grace_seconds));
         let fence = failover
-            .fence_of(server.id)
+            .networks()
+            .gateway_fence(server.id)
             .filter(|fence| fence.stage != FenceStage::Disarming);
         #[cfg(bug = "gateway_renews_nothing")]
         let fence = if log_format::planted::is_on("gateway_renews_nothing") {

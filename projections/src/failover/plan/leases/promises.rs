@@ -23,7 +23,8 @@ pub type Promised = BTreeMap<HostId, Vec<ServerId>>;
 /// Whether promises can renew a server's lease. They cannot in a shared pool, where any host could
 /// take the server over, and they are not needed if the gateway renews it.
 fn takes_promises(failover: Failover<'_>, server: &Server) -> bool {
-    !failover.inventory().is_shared(&server.place) && failover.fence_of(server.id).is_none()
+    !failover.inventory().is_shared(&server.place)
+        && failover.networks().gateway_fence(server.id).is_none()
 }
 
 /// The hosts to ask for these servers.

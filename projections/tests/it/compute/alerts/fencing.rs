@@ -59,8 +59,8 @@ fn armed_fixture() -> Fixture {
     cluster.run_due_work();
     let since = cluster
         .state()
-        .failover()
-        .fence_of(cluster.pbx)
+        .networks()
+        .gateway_fence(cluster.pbx)
         .expect("it is not arming")
         .since;
     cluster.report(

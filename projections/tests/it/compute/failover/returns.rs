@@ -209,7 +209,7 @@ fn a_machine_takes_the_place_only_of_a_silent_host() {
     assert_eq!(
         (
             cluster.server("pbx").place.host,
-            cluster.state().failover().awaited_pools(rejoined).len()
+            cluster.state().inventory().pools_to_adopt(rejoined).len()
         ),
         (rejoined, 1)
     );

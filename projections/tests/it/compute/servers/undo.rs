@@ -222,8 +222,8 @@ fn protection_rows(subject: Subject) -> Vec<Row> {
             |cluster, name| {
                 cluster
                     .state()
-                    .servers()
-                    .toll_fraud_settings_of(name)
+                    .customers()
+                    .toll_fraud_response(name)
                     .is_some()
                     .to_string()
             },

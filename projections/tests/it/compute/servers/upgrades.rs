@@ -86,8 +86,8 @@ fn upgrade(cluster: &mut Cluster) -> Vec<Kind> {
 fn fence(cluster: &Cluster) -> NetworkFence {
     cluster
         .state()
-        .failover()
-        .network_fence(cluster.state().networks().network("lan").unwrap())
+        .networks()
+        .configured_fence(cluster.state().networks().network("lan").unwrap())
 }
 
 fn replica_count(cluster: &Cluster) -> usize {
@@ -610,8 +610,8 @@ fn settled_readiness(cluster: &mut Cluster) -> (Vec<GapKind>, Vec<&'static str>)
     cluster.settle_copies();
     if let Some(since) = cluster
         .state()
-        .failover()
-        .fence_of(cluster.pbx)
+        .networks()
+        .gateway_fence(cluster.pbx)
         .map(|fence| fence.since)
     {
         cluster.report(
