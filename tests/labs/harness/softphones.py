@@ -13,12 +13,11 @@ import subprocess
 import wave
 from pathlib import Path
 
-from nat import PHONES, Office
-from rack import Failure, SetupError, inside, wait
-
-# `rack` has put tests/protection first on the path.
-# isort: split
-import sip
+from labs.harness import sip
+from labs.harness.errors import Failure, SetupError
+from labs.harness.namespaces import inside
+from labs.harness.office import PHONES, Office
+from labs.harness.waiting import wait
 
 PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
 # Samples a second, samples a packet, and the pitch in hertz of what a phone says to the echo.
@@ -35,8 +34,15 @@ WITHOUT_PRIVILEGES = ("prlimit", "--rtprio=0", "setpriv", "--bounding-set=-all",
 class Softphone:
     program = ""
 
-    def __init__(self, folder: Path, site: Office | str, system: str, index: int = 0, transport: str = "udp",
-                 registers_for: int = 3600) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        site: Office | str,
+        system: str,
+        index: int = 0,
+        transport: str = "udp",
+        registers_for: int = 3600,
+    ) -> None:
         """`site` is an office, or an address on the switch.
 
         Phones of one site differ in `index`, which gives each its account and its ports.
@@ -60,7 +66,12 @@ class Softphone:
         command = [*(self.office.enter() if self.office else []), *WITHOUT_PRIVILEGES, self.program, *map(str, words)]
         with open(self.log, "a") as log:
             self.process = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=log, stderr=log, env={"HOME": str(self.folder), "PATH": os.environ["PATH"]})
+                command,
+                stdin=subprocess.PIPE,
+                stdout=log,
+                stderr=log,
+                env={"HOME": str(self.folder), "PATH": os.environ["PATH"]},
+            )
 
     def switch_on(self) -> None:
         raise NotImplementedError
@@ -85,16 +96,22 @@ class Baresip(Softphone):
     flags: tuple[str, ...] = ()
 
     def domain(self) -> str:
-        return self.system if self.transport == "udp" else f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
+        return (
+            self.system
+            if self.transport == "udp"
+            else f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
+        )
 
     def switch_on(self) -> None:
         control = (self.address, 4444 + self.index)
         (self.folder / "accounts").write_text(
-            f"<sip:{self.account}@{self.domain()}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n")
+            f"<sip:{self.account}@{self.domain()}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n"
+        )
         modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
         (self.folder / "config").write_text(
             f"sip_listen {self.address}:{self.port}\nnet_interface {self.address}\ncall_max_calls 16\n"
-            f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}")
+            f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}"
+        )
         self.launch("-4", *self.flags, "-f", self.folder)
         with inside(self.office.room) if self.office else contextlib.nullcontext():
             self.events = socket.socket()
@@ -136,8 +153,10 @@ class EchoingBaresip(Baresip):
         with wave.open(str(self.folder / "tone.wav"), "wb") as tone:
             tone.setparams((1, 2, RATE, 0, "NONE", ""))
             tone.writeframes(second.tobytes() * self.tone_seconds)
-        self.settings = (f"module aufile.so\nmodule aubridge.so\nmodule sndfile.so\nsnd_path {self.folder}\n"
-                         f"audio_source aufile,{self.folder}/tone.wav\naudio_player aubridge,ear\n")
+        self.settings = (
+            f"module aufile.so\nmodule aubridge.so\nmodule sndfile.so\nsnd_path {self.folder}\n"
+            f"audio_source aufile,{self.folder}/tone.wav\naudio_player aubridge,ear\n"
+        )
         start = self.log.stat().st_size if self.log.exists() else 0
         super().switch_on()
         try:
@@ -148,6 +167,7 @@ class EchoingBaresip(Baresip):
 
     def await_consent(self, method: str, start: int) -> str:
         """Waits for the 200 to a request, after this position in the log."""
+
         def answer() -> str | None:
             answers = re.findall(r"(?s)SIP/2.0 200 .*?\x1b", self.log.read_bytes()[start:].decode(errors="replace"))
             return next((response for response in answers if re.search(rf"CSeq: \d+ {method}", response)), None)
@@ -160,7 +180,10 @@ class EchoingBaresip(Baresip):
 
     def echoes(self) -> int:
         sound = b"".join(record.read_bytes().partition(b"data")[2][4:] for record in self.folder.glob("dump-*-dec.wav"))
-        return sum(has_pitch(array.array("h", sound[end - 2 * PACKET:end])) for end in range(2 * PACKET, len(sound), 2 * PACKET))
+        return sum(
+            has_pitch(array.array("h", sound[end - 2 * PACKET : end]))
+            for end in range(2 * PACKET, len(sound), 2 * PACKET)
+        )
 
     def hear_echo(self) -> str:
         """Calls 600, listens, and hangs up. Returns the answer to its INVITE."""
@@ -211,4 +234,6 @@ audio_rtp_port=-1
         self.launch("--config", self.folder / "linphonerc")
 
     def has_rung(self, caller: str) -> bool:
-        return bool(re.search(f"LinphoneCallIncomingReceived\nFrom: .*sip:{caller}@", self.log.read_text(errors="replace")))
+        return bool(
+            re.search(f"LinphoneCallIncomingReceived\nFrom: .*sip:{caller}@", self.log.read_text(errors="replace"))
+        )

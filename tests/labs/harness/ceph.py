@@ -1,4 +1,4 @@
-"""A small Ceph on the switch of a rack, and hosts that can lose their power while they use it."""
+"""A small Ceph on the switch of a cluster, and hosts that can lose their power while they use it."""
 
 import contextlib
 import json
@@ -8,7 +8,12 @@ import subprocess
 from collections.abc import Iterable
 from typing import Any
 
-from rack import TESTS, TIMEOUT, Host, Rack, command_of, family
+from labs.harness.cluster import Cluster
+from labs.harness.processes import family
+from labs.harness.host import Host
+from labs.harness.paths import PROJECT
+from labs.harness.processes import command_of
+from labs.harness.waiting import TIMEOUT
 
 POOL = "pbx"
 # The last part of its address.
@@ -38,8 +43,11 @@ class CephClient(Host):
         super().boot()
         # The hosts share a kernel, and each would take the others' devices of RBD for its own.
         self.run("mount", "--types", "tmpfs", "no-rbd", "/sys/bus")
-        self.holder = subprocess.Popen(["nsenter", f"--target={self.init}", "--mount", "sh", "-c", "read -r _ || sleep 20"],
-                                       stdin=subprocess.PIPE, start_new_session=True)
+        self.holder = subprocess.Popen(
+            ["nsenter", f"--target={self.init}", "--mount", "sh", "-c", "read -r _ || sleep 20"],
+            stdin=subprocess.PIPE,
+            start_new_session=True,
+        )
 
     def power_off(self) -> None:
         super().power_off()
@@ -51,14 +59,14 @@ class CephClient(Host):
 class Ceph:
     """A Ceph on a machine of its own, which no fault of a host affects."""
 
-    def __init__(self, rack: Rack, store: str = "memstore") -> None:
-        self.host = Host(rack.program, rack.folder, NUMBER)
+    def __init__(self, cluster: Cluster, store: str = "memstore") -> None:
+        self.host = Host(cluster.lab.program, cluster.lab.folder, NUMBER)
         self.host.mac = f"02:77:00:00:00:{NUMBER:x}"
         self.configuration = self.host.folder / "ceph.conf"
         self.keyring = self.host.folder / "palisade.keyring"
-        rack.callback(self.host.power_off)
+        cluster.lab.callback(self.host.power_off)
         self.host.boot()
-        self.host.run(TESTS / "ceph/start.sh", self.host.folder, self.host.address, store)
+        self.host.run(PROJECT / "tests/ceph/start.sh", self.host.folder, self.host.address, store)
         self.init_line = f"storage init --kind rbd --name shared --path {POOL} --ceph-config {self.configuration} --ceph-keyring {self.keyring}"
 
     def run(self, *words: object) -> str:
@@ -73,8 +81,20 @@ class Ceph:
     def start_manager(self) -> None:
         keyring = self.host.folder / "manager.keyring"
         self.run("ceph", "auth", "get-or-create", "mgr.only", "mon", "profile mgr", "osd", "allow *", "-o", keyring)
-        self.host.run("sh", "-c", 'ceph-mgr "$@" >/dev/null 2>&1', "-", "--id", "only", "--conf", self.configuration,
-                      "--keyring", keyring, "--mgr-data", self.host.folder / "data")
+        self.host.run(
+            "sh",
+            "-c",
+            'ceph-mgr "$@" >/dev/null 2>&1',
+            "-",
+            "--id",
+            "only",
+            "--conf",
+            self.configuration,
+            "--keyring",
+            keyring,
+            "--mgr-data",
+            self.host.folder / "data",
+        )
 
     def ask(self, line: str) -> Any:
         return json.loads(self.run(*line.split(), "--format=json"))

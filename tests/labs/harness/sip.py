@@ -46,16 +46,19 @@ def request(method, user, source, system, transport="udp", to=None):
     """A request as a desk phone writes it."""
     here = f"{source[0]}:{source[1]}"
     uri = f"sip:{system}" if method == "REGISTER" else f"sip:{to or user}@{system}"
-    return Message(f"{method} {uri} SIP/2.0", {
-        "Via": f"SIP/2.0/{transport.upper()} {here};rport;branch=z9hG4bK{token()}",
-        "Max-Forwards": "70",
-        "From": f"<sip:{user}@{system}>;tag=t{token()}",
-        "To": f"<sip:{to or user}@{system}>",
-        "Call-ID": token(),
-        "CSeq": f"1 {method}",
-        "Contact": f"<sip:{user}@{here};transport={transport}>",
-        "User-Agent": "Tischtelefon 7.1",
-    })
+    return Message(
+        f"{method} {uri} SIP/2.0",
+        {
+            "Via": f"SIP/2.0/{transport.upper()} {here};rport;branch=z9hG4bK{token()}",
+            "Max-Forwards": "70",
+            "From": f"<sip:{user}@{system}>;tag=t{token()}",
+            "To": f"<sip:{to or user}@{system}>",
+            "Call-ID": token(),
+            "CSeq": f"1 {method}",
+            "Contact": f"<sip:{user}@{here};transport={transport}>",
+            "User-Agent": "Tischtelefon 7.1",
+        },
+    )
 
 
 def response(status, fields):
@@ -68,6 +71,7 @@ def response(status, fields):
 
 def digest(message, user, password, challenge, count=1, uri=None):
     """The parameters of credentials for a request."""
+
     def md5(*parts):
         return hashlib.md5(":".join(parts).encode()).hexdigest()
 

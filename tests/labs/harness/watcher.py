@@ -20,8 +20,12 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Self
 
-from providers import TUNNEL_PORT, announced, tunnel_head, tunnels
-from rack import GATEWAY, Failure, Host, Row, SetupError, run, wait
+from labs.harness.errors import Failure, SetupError
+from labs.harness.host import Host, Row
+from labs.harness.processes import run
+from labs.harness.providers import TUNNEL_PORT, announced, tunnel_head, tunnels
+from labs.harness.switch import GATEWAY
+from labs.harness.waiting import wait
 
 # Seconds between two requests for an address on a link.
 INTERVAL = 0.02
@@ -41,10 +45,15 @@ HEAD_BYTES = 128
 TUNNEL_BYTES = 50
 # Classic BPF that keeps the hosts' own packets, such as copies of servers, out of the queue. Those of tunnels pass.
 NOT_FROM_HOSTS = (
-    (0x28, 0, 0, 12), (0x15, 0, 6, IPV4),
-    (0x20, 0, 0, 26), (0x54, 0, 0, 0xFFFFFFF0), (0x15, 0, 3, 0x0A4D0000),
-    (0x28, 0, 0, 36), (0x15, 1, 0, TUNNEL_PORT),
-    (0x06, 0, 0, 0), (0x06, 0, 0, HEAD_BYTES),
+    (0x28, 0, 0, 12),
+    (0x15, 0, 6, IPV4),
+    (0x20, 0, 0, 26),
+    (0x54, 0, 0, 0xFFFFFFF0),
+    (0x15, 0, 3, 0x0A4D0000),
+    (0x28, 0, 0, 36),
+    (0x15, 1, 0, TUNNEL_PORT),
+    (0x06, 0, 0, 0),
+    (0x06, 0, 0, HEAD_BYTES),
 )
 
 
@@ -74,7 +83,15 @@ def packet(host: Host, source: str, target: str, protocol: int, body: bytes) -> 
     head = struct.pack("!BBHIBB", 0x45, 0, 20 + len(body), 0, 8, protocol)
     addresses = socket.inet_aton(source) + socket.inet_aton(target)
     checksum = -int.from_bytes(head + addresses) % 0xFFFF
-    return bytes.fromhex(host.mac.replace(":", "")) + OWN_MAC + IPV4.to_bytes(2) + head + checksum.to_bytes(2) + addresses + body
+    return (
+        bytes.fromhex(host.mac.replace(":", ""))
+        + OWN_MAC
+        + IPV4.to_bytes(2)
+        + head
+        + checksum.to_bytes(2)
+        + addresses
+        + body
+    )
 
 
 def probes(host: Host, other: Host, address: str, network: str, numbers: set[int]) -> list[bytes]:
@@ -100,16 +117,28 @@ def sources(frame: bytes) -> tuple[bytes, bytes]:
     if frame[12:14] == IPV4.to_bytes(2) and frame[23] == socket.IPPROTO_UDP and frame[36:38] == TUNNEL_PORT.to_bytes(2):
         frame = frame[TUNNEL_BYTES:]
     start = {ARP: 28, IPV4: 26}.get(int.from_bytes(frame[12:14]))
-    return frame[6:12], frame[start:start + 4] if start else b""
+    return frame[6:12], frame[start : start + 4] if start else b""
 
 
 class Watcher:
     def __init__(self, hosts: list[Host], servers: list[Row], network: str = "switch") -> None:
         self.links = [host.name for host in hosts]
-        numbers = set() if network != "spanning" else wait("the network has a tunnel", lambda: {
-            number for host in hosts for device, number in tunnels(host).items() if device.startswith("palx")})
-        self.requests = [(host.name, frame) for index, host in enumerate(hosts) for server in servers
-                         for frame in probes(host, hosts[index - 1], server["address"], network, numbers)]
+        numbers = (
+            set()
+            if network != "spanning"
+            else wait(
+                "the network has a tunnel",
+                lambda: {
+                    number for host in hosts for device, number in tunnels(host).items() if device.startswith("palx")
+                },
+            )
+        )
+        self.requests = [
+            (host.name, frame)
+            for index, host in enumerate(hosts)
+            for server in servers
+            for frame in probes(host, hosts[index - 1], server["address"], network, numbers)
+        ]
         self.announcers = hosts if network == "routed" else []
         # For each address, the hosts that have had it in their table.
         self.routes: dict[str, list[Span]] = {server["address"]: [] for server in servers if self.announcers}
@@ -126,7 +155,9 @@ class Watcher:
         # One socket for all links, so that their frames are in one queue.
         self.wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL))
         program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in NOT_FROM_HOSTS))
-        self.wire.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(NOT_FROM_HOSTS), ctypes.addressof(program)))
+        self.wire.setsockopt(
+            socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(NOT_FROM_HOSTS), ctypes.addressof(program))
+        )
         self.wire.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 256 << 20)
         self.wire.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
         self.wire.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
@@ -134,9 +165,12 @@ class Watcher:
         # Reading clears the count of frames that were lost before the filter and the buffer were set.
         self.wire.getsockopt(SOL_PACKET, PACKET_STATISTICS, 8)
         # The switch must not learn from the answers where a server is: that is the product's work.
-        run("nft", "add table bridge watcher; add chain bridge watcher answers { type filter hook prerouting priority 0; }; "
+        run(
+            "nft",
+            "add table bridge watcher; add chain bridge watcher answers { type filter hook prerouting priority 0; }; "
             f"add rule bridge watcher answers ether daddr {OWN_MAC.hex(':')} drop; "
-            f"add rule bridge watcher answers udp dport {TUNNEL_PORT} @th,128,48 0x{OWN_MAC.hex()} drop")
+            f"add rule bridge watcher answers udp dport {TUNNEL_PORT} @th,128,48 0x{OWN_MAC.hex()} drop",
+        )
 
     def __enter__(self) -> Self:
         self.thread.start()
@@ -185,7 +219,11 @@ class Watcher:
     def speakers(self, within: float = 1) -> dict[str, str]:
         """The link of each server that has just sent a frame."""
         with self.lock:
-            return {name: spans[-1].link for name, spans in self.spans.items() if spans and time.time() - spans[-1].last < within}
+            return {
+                name: spans[-1].link
+                for name, spans in self.spans.items()
+                if spans and time.time() - spans[-1].last < within
+            }
 
     def judge(self) -> list[float]:
         """Fails if a server has returned to a link since the last call, which allows a move back.
@@ -207,8 +245,10 @@ class Watcher:
                 raise SetupError(f"the watcher has seen nothing of {name}")
             if len(set(links)) < len(links):
                 began = time.strftime("%H:%M:%S", time.gmtime(spans[1].first))
-                findings.append(f"{name} changed {len(links) - 1} times between {' and '.join(sorted(set(links)))}, "
-                                f"from {began} UTC for {spans[-1].first - spans[1].first:.2f} s")
+                findings.append(
+                    f"{name} changed {len(links) - 1} times between {' and '.join(sorted(set(links)))}, "
+                    f"from {began} UTC for {spans[-1].first - spans[1].first:.2f} s"
+                )
         if findings:
             raise Twice("; ".join(findings))
         return [new.first - old.last for spans in seen.values() for old, new in itertools.pairwise(spans)]

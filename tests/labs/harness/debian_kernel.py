@@ -10,7 +10,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from rack import SetupError, run
+from labs.harness.errors import SetupError
+from labs.harness.processes import run
 
 # The kernel for clouds has no 9p.
 PACKAGE = "linux-image-amd64"
@@ -65,10 +66,16 @@ def pack_initramfs(modules: Path, shared: Path, script: str) -> Path:
     shutil.copy("/bin/busybox", root / "bin")
     # A line has a module, and then all that it needs, the most basic one last.
     lines = (line.replace(":", "").split() for line in (modules / "modules.dep").read_text().splitlines())
-    needed = [module for line in lines if Path(line[0]).name.partition(".")[0] in BOOT_MODULES for module in reversed(line)]
+    needed = [
+        module for line in lines if Path(line[0]).name.partition(".")[0] in BOOT_MODULES for module in reversed(line)
+    ]
     for number, module in enumerate(dict.fromkeys(needed)):
         shutil.copy(modules / module, root / f"modules/{number:02}-{Path(module).name}")
-    (root / "init").write_text(INIT.format(shared=shlex.quote(str(shared)), modules=shlex.quote(str(modules.parent)), script=shlex.quote(script)))
+    (root / "init").write_text(
+        INIT.format(
+            shared=shlex.quote(str(shared)), modules=shlex.quote(str(modules.parent)), script=shlex.quote(script)
+        )
+    )
     (root / "init").chmod(0o755)
     run("env", "--chdir", root, "sh", "-c", 'find . | cpio --quiet -o -H newc > "$0"', packed)
     shutil.rmtree(root)
@@ -90,15 +97,43 @@ def run_under_debian(command: list[str], kernel: Path, shared: Path) -> int:
         busybox poweroff -f"""
     packed = pack_initramfs(modules, shared, script)
     # With `-icount` its clock follows its instructions, so a busy machine only slows it down.
-    subprocess.run([
-        "setpriv", "--pdeathsig=KILL", "qemu-system-x86_64", "-accel", "tcg,tb-size=1024", "-icount", "0", "-cpu", "qemu64", "-m", "4096", "-no-reboot",
-        "-nodefaults", "-display", "none", "-serial", "stdio", "-nic", "none",
-        "-kernel", str(kernel / f"boot/vmlinuz-{modules.name}"), "-initrd", str(packed),
-        "-append", "console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off apparmor=0",
-        "-drive", f"file={disk},format=raw,if=virtio,cache=unsafe",
-        "-virtfs", "local,path=/,mount_tag=root,security_model=passthrough,readonly=on,multidevs=remap",
-        "-virtfs", f"local,path={shared},mount_tag=shared,security_model=passthrough",
-    ], stdin=subprocess.DEVNULL, check=False)
+    subprocess.run(
+        [
+            "setpriv",
+            "--pdeathsig=KILL",
+            "qemu-system-x86_64",
+            "-accel",
+            "tcg,tb-size=1024",
+            "-icount",
+            "0",
+            "-cpu",
+            "qemu64",
+            "-m",
+            "4096",
+            "-no-reboot",
+            "-nodefaults",
+            "-display",
+            "none",
+            "-serial",
+            "stdio",
+            "-nic",
+            "none",
+            "-kernel",
+            str(kernel / f"boot/vmlinuz-{modules.name}"),
+            "-initrd",
+            str(packed),
+            "-append",
+            "console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off apparmor=0",
+            "-drive",
+            f"file={disk},format=raw,if=virtio,cache=unsafe",
+            "-virtfs",
+            "local,path=/,mount_tag=root,security_model=passthrough,readonly=on,multidevs=remap",
+            "-virtfs",
+            f"local,path={shared},mount_tag=shared,security_model=passthrough",
+        ],
+        stdin=subprocess.DEVNULL,
+        check=False,
+    )
     packed.unlink()
     disk.unlink()
     if not code.exists():

@@ -14,11 +14,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Self
 
-from rack import SetupError, add_address
-
-# `rack` has put tests/protection first on the path.
-# isort: split
-import sip
+from labs.harness import sip
+from labs.harness.errors import SetupError
+from labs.harness.switch import add_address
 
 # The account with whose password every caller calls.
 ACCOUNT = "109"
@@ -82,7 +80,9 @@ class Line:
         here = self.wire.getsockname()
         invite = sip.request("INVITE", ACCOUNT, here, self.system, to=self.number)
         invite.headers["Content-Type"] = "application/sdp"
-        invite.body = f"v=0\r\no=- 1 1 IN IP4 {here[0]}\r\ns=-\r\nc=IN IP4 {here[0]}\r\nt=0 0\r\nm=audio 4000 RTP/AVP 0\r\n"
+        invite.body = (
+            f"v=0\r\no=- 1 1 IN IP4 {here[0]}\r\ns=-\r\nc=IN IP4 {here[0]}\r\nt=0 0\r\nm=audio 4000 RTP/AVP 0\r\n"
+        )
         self.attempts[invite.headers["Call-ID"]] = Attempt(invite)
         self.send(invite)
 
@@ -115,13 +115,19 @@ class Line:
         elif message.status == 200:
             # Voicemail has answered.
             self.follow(invite, "ACK", {"To": message.fields["To"], "Via": invite.headers["Via"] + "a"})
-            self.follow(invite, "BYE", {"To": message.fields["To"], "Via": invite.headers["Via"] + "b", "CSeq": "3 BYE"})
+            self.follow(
+                invite, "BYE", {"To": message.fields["To"], "Via": invite.headers["Via"] + "b", "CSeq": "3 BYE"}
+            )
         elif 300 <= message.status:
             self.follow(invite, "ACK", {"To": message.fields["To"]})
             if (challenge := message.challenge()) and not attempt.is_challenged:
                 attempt.is_challenged = True
                 parameters = sip.digest(invite, ACCOUNT, sip.password_of(ACCOUNT), challenge)
-                invite.headers |= {"Via": invite.headers["Via"] + "c", "CSeq": "2 INVITE", challenge.header: sip.credentials(parameters)}
+                invite.headers |= {
+                    "Via": invite.headers["Via"] + "c",
+                    "CSeq": "2 INVITE",
+                    challenge.header: sip.credentials(parameters),
+                }
                 self.send(invite)
 
 
@@ -151,8 +157,7 @@ class Dialler:
                 line.tick(time.monotonic())
 
     def dial(self, lines: list[Line], until_ring_after: float) -> None:
-        """These lines dial in turn until their phones ring after that time. All other lines stop.
-        """
+        """These lines dial in turn until their phones ring after that time. All other lines stop."""
         for line in self.lines:
             line.wanted_after = until_ring_after if line in lines else -math.inf
         for index, line in enumerate(lines):

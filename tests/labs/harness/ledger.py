@@ -4,7 +4,9 @@ import contextlib
 import socket
 import threading
 
-from rack import TIMEOUT, Failure, Host, wait
+from labs.harness.errors import Failure
+from labs.harness.host import Host
+from labs.harness.waiting import TIMEOUT, wait
 
 Endpoint = str | tuple[str, int]
 
@@ -93,6 +95,8 @@ class Writer:
         self.stop()
         try:
             with connect((address, 3306)) as database:
-                return self.acknowledged - database.number(f"SELECT COUNT(*) FROM ledger WHERE id <= {self.acknowledged}")
+                return self.acknowledged - database.number(
+                    f"SELECT COUNT(*) FROM ledger WHERE id <= {self.acknowledged}"
+                )
         except OSError as error:
             raise Failure(f"the rows cannot be read: {error}") from error

@@ -1,4 +1,4 @@
-"""Customers' telephone systems, their carrier and their phones, on the switch of a rack.
+"""Customers' telephone systems, their carrier and their phones, on the switch of a cluster.
 
     carrier 10.77.0.250 ──trunk── reference guest 10.77.0.20 and up ──── office 10.77.0.200 and up
 
@@ -16,21 +16,22 @@ import time
 from pathlib import Path
 from typing import Self
 
-from nat import Office
-from rack import Failure, Host, Rack, add_address, run, wait
-from softphones import Baresip, Linphone, Softphone
-
-# `rack` has put tests/protection first on the path.
-# isort: split
-import sip
+from labs.harness import sip
+from labs.harness.cluster import Cluster
+from labs.harness.errors import Failure
+from labs.harness.host import Host
+from labs.harness.office import Office
+from labs.harness.processes import run
+from labs.harness.softphones import Baresip, Linphone, Softphone
+from labs.harness.switch import add_address
+from labs.harness.waiting import wait
 
 CARRIER = ("10.77.0.250", 5060)
 VOICEMAILS = "/var/spool/asterisk/voicemail"
 PACKET_SECONDS = 0.02
 # Seconds after which the carrier gives a call up. Ringing and recording take three.
 GIVES_UP = 12
-MODULES = ("app_record format_pcm func_callerid res_pjsip_outbound_registration "
-           "res_pjsip_endpoint_identifier_ip")
+MODULES = "app_record format_pcm func_callerid res_pjsip_outbound_registration res_pjsip_endpoint_identifier_ip"
 # A shell script that lets phones behind NAT reach the reference guest on each transport, and call each other.
 OPEN = """set -e
 cd /etc/asterisk
@@ -151,9 +152,17 @@ class Carrier:
             self.wire.sendto(bytes(answer), sender)
 
     def session(self) -> str:
-        return "\r\n".join([
-            "v=0", f"o=- 1 1 IN IP4 {CARRIER[0]}", "s=-", f"c=IN IP4 {CARRIER[0]}", "t=0 0",
-            f"m=audio {self.media.getsockname()[1]} RTP/AVP 0", ""])
+        return "\r\n".join(
+            [
+                "v=0",
+                f"o=- 1 1 IN IP4 {CARRIER[0]}",
+                "s=-",
+                f"c=IN IP4 {CARRIER[0]}",
+                "t=0 0",
+                f"m=audio {self.media.getsockname()[1]} RTP/AVP 0",
+                "",
+            ]
+        )
 
     def call(self, number: str, caller: str) -> bool:
         """Whether the system has answered, has recorded, and has hung up."""
@@ -170,7 +179,9 @@ class Carrier:
             if began + (GIVES_UP if is_heard else 2) < time.monotonic():
                 return False
             if port:
-                self.media.sendto(struct.pack("!BBHII", 0x80, 0, sent, sent * 160, 1) + b"\x55" * 160, (system[0], port))
+                self.media.sendto(
+                    struct.pack("!BBHII", 0x80, 0, sent, sent * 160, 1) + b"\x55" * 160, (system[0], port)
+                )
             with contextlib.suppress(queue.Empty):
                 message = self.messages.get(timeout=PACKET_SECONDS)
                 if message.fields.get("Call-ID") != invite.headers["Call-ID"]:
@@ -198,35 +209,44 @@ class Customer:
     transport.
     """
 
-    def __init__(self, rack: Rack, name: str, host: Host, guest: Path, transports: tuple[str, ...] = ("udp",)) -> None:
-        index = len(rack.addresses)
+    def __init__(
+        self, cluster: Cluster, name: str, host: Host, guest: Path, transports: tuple[str, ...] = ("udp",)
+    ) -> None:
+        index = len(cluster.addresses)
         self.name = name
         self.server = f"{name}-pbx"
         self.number = f"555010{index}"
-        self.address = rack.addresses[self.server] = f"10.77.0.{20 + index}"
+        self.address = cluster.addresses[self.server] = f"10.77.0.{20 + index}"
         # The callers whose voicemails the system has acknowledged.
         self.voicemails: set[str] = set()
         host.palisade(f"customer add {name}")
-        host.palisade(f"server add {self.server} --customer {name} --host {host.name} --network LAN --address {self.address} "
-                      f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
+        host.palisade(
+            f"server add {self.server} --customer {name} --host {host.name} --network LAN --address {self.address} "
+            f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin",
+            "Vb7-kq2-Lm9x",
+        )
         dialled = "&".join(f"PJSIP/{100 + index}" for index in range(len(transports)))
-        script = SET_UP.format(modules=MODULES, voicemails=VOICEMAILS, carrier=CARRIER[0], number=self.number, phones=dialled)
+        script = SET_UP.format(
+            modules=MODULES, voicemails=VOICEMAILS, carrier=CARRIER[0], number=self.number, phones=dialled
+        )
         host.inside(self.server, "sh", stdin=script)
         open_to_offices(host, self.server)
-        self.office = rack.enter_context(Office(f"10.77.0.{200 + index}"))
+        self.office = cluster.lab.enter_context(Office(f"10.77.0.{200 + index}"))
         self.phones: list[Softphone] = []
         for position, transport in enumerate(transports):
             # baresip does not register again when its connection ends.
             kind = Baresip if transport == "udp" else Linphone
-            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", self.office, self.address, position, transport))
-            rack.callback(self.phones[-1].close)
+            self.phones.append(
+                kind(cluster.lab.folder / f"phone-{name}-{transport}", self.office, self.address, position, transport)
+            )
+            cluster.lab.callback(self.phones[-1].close)
 
 
 class Exchange:
     """The carrier and all customers."""
 
-    def __init__(self, rack: Rack) -> None:
-        self.carrier = rack.enter_context(Carrier())
+    def __init__(self, cluster: Cluster) -> None:
+        self.carrier = cluster.lab.enter_context(Carrier())
         self.customers: list[Customer] = []
         self.callers = (str(number) for number in itertools.count(7000001))
 
@@ -249,7 +269,9 @@ class Exchange:
         first = time.monotonic()
         while silent := [phone.kind for phone in customer.phones if phone not in rung]:
             if first + seconds < time.monotonic():
-                raise Failure(f"{' and '.join(silent)} of {customer.name} did not ring within {seconds} s of the first phone")
+                raise Failure(
+                    f"{' and '.join(silent)} of {customer.name} did not ring within {seconds} s of the first phone"
+                )
             rung.update(self.try_call(customer))
         return time.monotonic() - first
 

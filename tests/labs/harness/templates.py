@@ -1,4 +1,4 @@
-"""The archives of templates for the hosts of a rack, which reach no mirror of Debian."""
+"""The archives of templates for the hosts of a lab, which reach no mirror of Debian."""
 
 import fcntl
 import os
@@ -10,21 +10,25 @@ import subprocess
 import time
 from pathlib import Path
 
-from rack import TESTS, Host, SetupError
+from labs.harness.errors import SetupError
+from labs.harness.host import Host
+from labs.harness.paths import PROJECT, TOOLS
 
-CACHE = TESTS.parent / "target/tools/templates"
-SOURCE = TESTS.parent / "src/engines/images/catalogue/archive.rs"
+CACHE = TOOLS / "templates"
+SOURCE = PROJECT / "src/engines/images/catalogue/archive.rs"
 # A host would try to rebuild an archive of 14 days.
 FRESH_SECONDS = 13 * 24 * 3600
 
 
 def is_cached(template: str) -> bool:
     [version] = re.findall(r"const ARCHIVE_VERSION: u32 = (\d+);", SOURCE.read_text())
-    return any(time.time() - FRESH_SECONDS < archive.stat().st_mtime for archive in CACHE.glob(f"{template}-*-v{version}.tar"))
+    return any(
+        time.time() - FRESH_SECONDS < archive.stat().st_mtime for archive in CACHE.glob(f"{template}-*-v{version}.tar")
+    )
 
 
 def fetch(program: Path, template: str) -> None:
-    """Has the demo build the archive, unless the cache has a fresh one. A rack has no way to the mirror, so call this first."""
+    """Has the demo build the archive, unless the cache has a fresh one. It needs the mirror."""
     CACHE.parent.mkdir(parents=True, exist_ok=True)
     # Of several labs that start together, one builds it.
     with open(CACHE.with_suffix(".lock"), "w") as lock:
@@ -37,7 +41,9 @@ def build(program: Path, template: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as free:
         console = f"127.0.0.1:{free.getsockname()[1]}"
     command = [program.resolve(), "demo", "--template", template, "--cache", CACHE, "--console", console]
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as demo:
+    with subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    ) as demo:
         output = ""
         try:
             # The demo prints its console's address once it has the archive.
