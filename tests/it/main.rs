@@ -11,7 +11,6 @@ mod chaos;
 mod chapters;
 mod clocks;
 mod cluster;
-mod corpora;
 mod daily;
 mod demo;
 mod detection;

@@ -14,7 +14,6 @@ mod catalogue;
 #[cfg(test)]
 mod connections;
 #[cfg(test)]
-mod corpora;
 #[cfg(test)]
 mod corpus;
 #[cfg(test)]

@@ -1,5 +1,0 @@
-//! A DNS datagram.
-
-#![no_main]
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| sensors::fuzzing::dns(bytes));

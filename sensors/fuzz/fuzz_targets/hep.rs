@@ -1,5 +1,0 @@
-//! A HEP report.
-
-#![no_main]
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| sensors::fuzzing::hep(bytes));

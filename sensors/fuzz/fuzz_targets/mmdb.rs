@@ -1,5 +1,0 @@
-//! A country database.
-
-#![no_main]
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| sensors::fuzzing::mmdb(bytes));

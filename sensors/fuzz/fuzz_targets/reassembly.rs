@@ -1,5 +1,0 @@
-//! IP fragments.
-
-#![no_main]
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| sensors::fuzzing::reassembly(bytes));
