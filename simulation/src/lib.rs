@@ -17,7 +17,7 @@
 //! replacements of the shell (threads of writer, spool and chapters, transport, driver) follow
 //! `consensus::rt` and `palisade::runtime` in order and effect. Tests: `src/tests.rs`. Seeds that
 //! failed once: `seeds/regression.txt`. Defects that can be built in to prove that they are found:
-//! `bugs.txt`, `make bugs`.
+//! `bugs.txt`, `make verify SUITES=bugs`.
 //!
 //! Every sixteenth seed has a second run, with servers. [`run_servers`] and [`matrix`] try
 //! those without consensus, and so many times faster. [`sequences`] judges long orders of commands.

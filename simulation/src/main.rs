@@ -4,7 +4,7 @@
 //! ```text
 //! simulation --seed 7 --trace
 //! simulation --seeds 1..2001
-//! simulation --seeds 1..2001 --bugs       (of a build that has them: `make bugs`)
+//! simulation --seeds 1..2001 --bugs       (of a build that has them: `make simulator`)
 //! simulation --seeds 1..2001 --nodes      (virtual servers over real nodes)
 //! simulation --seeds 1..2001 --servers    (the matrix of kills, then virtual servers alone)
 //! simulation --seeds 1..5001 --sequences  (the sequence judge)
@@ -120,7 +120,7 @@ impl Arguments {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     if (arguments.bugs || arguments.bug.is_some()) && !bugs::ARE_PLANTED {
-        eprintln!("this build has no planted defects: `make bugs` makes one that has");
+        eprintln!("this build has no planted defects: `make simulator` makes one that has");
         return ExitCode::FAILURE;
     }
     if let (true, Some(seeds)) = (arguments.bugs, &arguments.seeds) {

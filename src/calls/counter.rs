@@ -1,5 +1,5 @@
 //! Counts an RTP stream of a capture file, as `palisade_audio.c` does in the kernel. That file
-//! explains the steps, and `make test-calls` compares both with tshark.
+//! explains the steps, and a lab compares both with tshark.
 
 use engine_protocol::audio::{CLOCK_RATES, StreamCounts, Timing};
 

@@ -1,4 +1,4 @@
-//! Who gets a certificate for which name. `tests/certificates` has a real CA.
+//! Who gets a certificate for which name. `tests/labs/certificates` has a real CA.
 
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 
 use log_format::event::{
     Event, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence, NetworkFenceSet,
-    Privilege, Sealed, ServerNetwork, ServersAsked,
+    Privilege, ServerNetwork, ServersAsked,
 };
 use log_format::ids::{Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
@@ -12,7 +12,6 @@ use super::{Failover, Fold, Rules};
 use crate::access::forbid_unless;
 use crate::common::Refused;
 use crate::inventory::{Decided, FencingReport, Server};
-use crate::networks::GatewayFence;
 
 /// Why a server is not fenced by its gateway, and so leaves the network when its host loses the
 /// majority.

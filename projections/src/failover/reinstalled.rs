@@ -1,6 +1,6 @@
 //! Lets a reinstalled machine replace the host that it used to be, and sets its old volumes aside.
 
-use log_format::event::{Event, HostReplaced, LeftoverKind, Pool, PoolRef};
+use log_format::event::{Event, HostReplaced, LeftoverKind, PoolRef};
 use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
