@@ -9,18 +9,18 @@ from collections.abc import Iterable
 from typing import Any
 
 from labs.harness.cluster import Cluster
-from labs.harness.processes import family
 from labs.harness.host import Host
 from labs.harness.paths import PROJECT
-from labs.harness.processes import command_of
+from labs.harness.processes import command_of, family
 from labs.harness.waiting import TIMEOUT
 
 POOL = "pbx"
-# The last part of its address.
+# The last part of Ceph's address.
 NUMBER = 230
 
 
 def running(host: Host, program: str) -> list[int]:
+    """The processes of a program on a host, as the real machine numbers them."""
     return [process for process in family(host.init) if "".join(command_of(process)[:1]).endswith(program)]
 
 
@@ -57,17 +57,21 @@ class CephClient(Host):
 
 
 class Ceph:
-    """A Ceph on a machine of its own, which no fault of a host affects."""
+    """One monitor and one OSD on a machine of their own, which no fault of a host affects.
+
+    With `memstore` the OSD keeps its data in memory, and with `bluestore` on the lab's disk.
+    """
 
     def __init__(self, cluster: Cluster, store: str = "memstore") -> None:
         self.host = Host(cluster.lab.program, cluster.lab.folder, NUMBER)
-        self.host.mac = f"02:77:00:00:00:{NUMBER:x}"
         self.configuration = self.host.folder / "ceph.conf"
         self.keyring = self.host.folder / "palisade.keyring"
         cluster.lab.callback(self.host.power_off)
         self.host.boot()
         self.host.run(PROJECT / "tests/ceph/start.sh", self.host.folder, self.host.address, store)
-        self.init_line = f"storage init --kind rbd --name shared --path {POOL} --ceph-config {self.configuration} --ceph-keyring {self.keyring}"
+        access = f"--ceph-config {self.configuration} --ceph-keyring {self.keyring}"
+        # The command that gives a host the pool `shared`.
+        self.init_line = f"storage init --kind rbd --name shared --path {POOL} {access}"
 
     def run(self, *words: object) -> str:
         """Runs a program of Ceph as its administrator."""
@@ -81,19 +85,10 @@ class Ceph:
     def start_manager(self) -> None:
         keyring = self.host.folder / "manager.keyring"
         self.run("ceph", "auth", "get-or-create", "mgr.only", "mon", "profile mgr", "osd", "allow *", "-o", keyring)
+        options = ["--id", "only", "--conf", self.configuration, "--keyring", keyring]
+        # The daemon would keep the pipes of its output open.
         self.host.run(
-            "sh",
-            "-c",
-            'ceph-mgr "$@" >/dev/null 2>&1',
-            "-",
-            "--id",
-            "only",
-            "--conf",
-            self.configuration,
-            "--keyring",
-            keyring,
-            "--mgr-data",
-            self.host.folder / "data",
+            "sh", "-c", 'ceph-mgr "$@" >/dev/null 2>&1', "-", *options, "--mgr-data", self.host.folder / "data"
         )
 
     def ask(self, line: str) -> Any:

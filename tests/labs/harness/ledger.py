@@ -8,13 +8,15 @@ from labs.harness.errors import Failure
 from labs.harness.host import Host
 from labs.harness.waiting import TIMEOUT, wait
 
+# The path of a socket, or an address and a port.
 Endpoint = str | tuple[str, int]
+
+UTF8 = b"\x21"
+QUERY = b"\x03"
 
 
 class Database(contextlib.ExitStack):
-    """The part of MariaDB's protocol that is needed to log in without a password and read one
-    value.
-    """
+    """The part of MariaDB's protocol that is needed to log in without a password and read one value."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         super().__init__()
@@ -24,7 +26,9 @@ class Database(contextlib.ExitStack):
         self.answers = self.enter_context(self.wire.makefile("rb"))
         self.receive()
         # Protocol 4.1, its kind of password, and a database.
-        self.exchange((0x8209).to_bytes(4, "little") + b"\0\0\0\1\x21" + bytes(23) + b"pbx\0\0pbx\0", sequence=1)
+        capabilities = (0x8209).to_bytes(4, "little")
+        longest_packet = (1 << 24).to_bytes(4, "little")
+        self.exchange(capabilities + longest_packet + UTF8 + bytes(23) + b"pbx\0\0pbx\0", sequence=1)
 
     def receive(self) -> bytes:
         packet = self.answers.read(int.from_bytes(self.answers.read(4)[:3], "little"))
@@ -37,11 +41,11 @@ class Database(contextlib.ExitStack):
         self.receive()
 
     def execute(self, statement: str) -> None:
-        self.exchange(b"\3" + statement.encode())
+        self.exchange(QUERY + statement.encode())
 
     def number(self, query: str) -> int:
         self.execute(query)
-        _column, _, row, _ = (self.receive() for _ in range(4))
+        _column, _end_of_columns, row, _end_of_rows = (self.receive() for _ in range(4))
         return int(row[1:])
 
 
@@ -92,11 +96,11 @@ class Writer:
         self.thread.join()
 
     def missing_at(self, address: str) -> int:
+        """Stops, and counts the acknowledged rows that the database at this address lacks."""
         self.stop()
         try:
             with connect((address, 3306)) as database:
-                return self.acknowledged - database.number(
-                    f"SELECT COUNT(*) FROM ledger WHERE id <= {self.acknowledged}"
-                )
+                kept = database.number(f"SELECT COUNT(*) FROM ledger WHERE id <= {self.acknowledged}")
         except OSError as error:
             raise Failure(f"the rows cannot be read: {error}") from error
+        return self.acknowledged - kept
