@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The root of an ordinary Debian machine with a telephone system, for tests/faults/moving_in.py: tests/guest/old-machine.sh ARCHIVE
+# The root of an ordinary Debian machine with a telephone system, for the lab test_moving_in.py: tests/guest/old-machine.sh ARCHIVE
 # Its packages are whole and have their stock units.
 set -euo pipefail
 archive=$1

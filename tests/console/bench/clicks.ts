@@ -1,4 +1,4 @@
-/** Times clicks, and prints each as a line of JSON for `scripts/bench.py`. */
+/** Times clicks, and prints each as a line of JSON for `tests/labs/bench/test_console.py`. */
 
 import type { Locator, Page } from '@playwright/test';
 import { expect } from '../support/test.ts';

@@ -40,6 +40,7 @@ FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
 LEAVES_DEFAULTS = re.compile(
     r"--(copy-every|failover)[ =](?!default)|--fence[ =]majority|^replication (pause|(add|set) (?!.*--to-site))"
 )
+SHOW_NETWORK = "ip -details address; ip rule; ip route show table all; ip neighbour; bridge fdb; nft list ruleset"
 EVIDENCE_PATHS = ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts", "/readiness", "/phones", "/blocks")
 
 
@@ -357,7 +358,9 @@ class Host:
         raise Failure(f"none of {ATTEMPTS} rounds had only routine copies; the last: {done}")
 
     def keep_evidence(self, folder: Path) -> None:
-        """Saves what the API says. The lab copies the logs."""
+        """Saves what the API and the kernel say. The lab copies the logs."""
         if self.machine:
             state = {path: self.get(path) for path in EVIDENCE_PATHS}
             (folder / f"{self.name}.json").write_text(json.dumps(state, indent=1))
+            network = subprocess.run(self.enter("sh", "-c", SHOW_NETWORK), capture_output=True, check=False)
+            (folder / f"{self.name}-network.txt").write_bytes(network.stdout + network.stderr)
