@@ -1,7 +1,7 @@
 // Opens the console without an exception for its certificate: node browser.mjs refuse|look|manage URL
 // Standard input has the one-time password, as JSON.
 import { existsSync, readFileSync } from 'node:fs';
-import { chromium, expect as plain } from '../console/node_modules/@playwright/test/index.mjs';
+import { chromium, expect as plain } from '../../console/node_modules/@playwright/test/index.mjs';
 
 const [step, url] = process.argv.slice(2);
 const expect = plain.configure({ timeout: 180_000 });

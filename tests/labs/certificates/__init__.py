@@ -1,0 +1,1 @@
+"""Certificates from pebble, the test server of ACME, for the console and for servers."""
