@@ -69,6 +69,26 @@ def response(status, fields):
     return Message(f"SIP/2.0 {status}", headers)
 
 
+def following(invite, method, answer=None):
+    """The ACK or the BYE for an answer to an INVITE, or the CANCEL while it has none."""
+    headers = {name: invite.headers[name] for name in ("Via", "Max-Forwards", "From", "To", "Call-ID", "User-Agent")}
+    number = int(invite.headers["CSeq"].split()[0])
+    headers["CSeq"] = f"{number + 1 if method == 'BYE' else number} {method}"
+    if answer:
+        headers["To"] = answer.fields["To"]
+    # A CANCEL and the ACK of a refusal belong to the transaction of the INVITE. The others begin their own.
+    if answer and answer.status < 300:
+        headers["Via"] = re.sub(r"branch=\w+", f"branch=z9hG4bK{token()}", headers["Via"])
+    return Message(invite.first.replace("INVITE", method), headers)
+
+
+def offer(message, address, port=4000):
+    """Adds an SDP body for PCMU."""
+    lines = ["v=0", f"o=- 1 1 IN IP4 {address}", "s=-", f"c=IN IP4 {address}", "t=0 0", f"m=audio {port} RTP/AVP 0"]
+    message.headers["Content-Type"] = "application/sdp"
+    message.body = "".join(f"{line}\r\n" for line in lines)
+
+
 def digest(message, user, password, challenge, count=1, uri=None):
     """The parameters of credentials for a request."""
 
@@ -86,6 +106,11 @@ def digest(message, user, password, challenge, count=1, uri=None):
 def credentials(parameters, bare=UNQUOTED, comma=", ", equals="="):
     pairs = (name + equals + (value if name.lower() in bare else f'"{value}"') for name, value in parameters.items())
     return "Digest " + comma.join(pairs)
+
+
+def sign(message, user, password, challenge, count=1):
+    """Adds the credentials that a challenge asks for."""
+    message.more.append((challenge.header, credentials(digest(message, user, password, challenge, count))))
 
 
 class Received:
