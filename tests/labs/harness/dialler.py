@@ -4,17 +4,15 @@ A phone rings when its 180 reaches the caller, who then cancels. No INVITE is se
 is a new call, so no growing pause between retransmissions hides the moment.
 """
 
-import contextlib
 import math
 import select
-import socket
 import threading
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Self
 
-from labs.harness import sip
+from labs.harness import audio, sip
 from labs.harness.errors import SetupError
 from labs.harness.switch import add_address
 
@@ -45,9 +43,7 @@ class Line:
         self.system = system
         self.number = number
         self.port = port
-        self.wire = socket.socket(type=socket.SOCK_DGRAM)
-        self.wire.bind((address, 5060))
-        self.wire.setblocking(False)
+        self.wire = audio.bound(address, 5060)
         self.attempts: dict[str, Attempt] = {}
         self.rings: list[float] = []
         self.last_answer = "no answer"
@@ -62,9 +58,7 @@ class Line:
         return next((at for at in self.rings if since < at), None)
 
     def send(self, message: sip.Message) -> None:
-        # Packets for a dead host wait for its address to be resolved, and can fill the socket.
-        with contextlib.suppress(OSError):
-            self.wire.sendto(bytes(message), (self.system, self.port))
+        audio.send(self.wire, bytes(message), (self.system, self.port))
 
     def tick(self, now: float) -> None:
         if self.next_attempt <= now and (self.rings[-1] if self.rings else -math.inf) < self.wanted_after:
@@ -79,22 +73,14 @@ class Line:
     def dial(self) -> None:
         here = self.wire.getsockname()
         invite = sip.request("INVITE", ACCOUNT, here, self.system, to=self.number)
-        invite.headers["Content-Type"] = "application/sdp"
-        invite.body = (
-            f"v=0\r\no=- 1 1 IN IP4 {here[0]}\r\ns=-\r\nc=IN IP4 {here[0]}\r\nt=0 0\r\nm=audio 4000 RTP/AVP 0\r\n"
-        )
+        sip.offer(invite, here[0])
         self.attempts[invite.headers["Call-ID"]] = Attempt(invite)
         self.send(invite)
-
-    def follow(self, invite: sip.Message, method: str, changed: dict[str, str]) -> None:
-        headers = {name: invite.headers[name] for name in ("Via", "Max-Forwards", "From", "To", "Call-ID")}
-        headers["CSeq"] = invite.headers["CSeq"].replace("INVITE", method)
-        self.send(sip.Message(invite.first.replace("INVITE", method), headers | changed))
 
     def cancel(self, attempt: Attempt) -> None:
         if attempt.is_pending:
             attempt.is_pending = False
-            self.follow(attempt.invite, "CANCEL", {})
+            self.send(sip.following(attempt.invite, "CANCEL"))
 
     def receive(self) -> None:
         message = sip.Received(self.wire.recv(65535))
@@ -114,20 +100,15 @@ class Line:
             self.cancel(attempt)
         elif message.status == 200:
             # Voicemail has answered.
-            self.follow(invite, "ACK", {"To": message.fields["To"], "Via": invite.headers["Via"] + "a"})
-            self.follow(
-                invite, "BYE", {"To": message.fields["To"], "Via": invite.headers["Via"] + "b", "CSeq": "3 BYE"}
-            )
+            self.send(sip.following(invite, "ACK", message))
+            self.send(sip.following(invite, "BYE", message))
         elif 300 <= message.status:
-            self.follow(invite, "ACK", {"To": message.fields["To"]})
-            if (challenge := message.challenge()) and not attempt.is_challenged:
+            self.send(sip.following(invite, "ACK", message))
+            challenge = message.challenge()
+            if challenge and not attempt.is_challenged:
                 attempt.is_challenged = True
-                parameters = sip.digest(invite, ACCOUNT, sip.password_of(ACCOUNT), challenge)
-                invite.headers |= {
-                    "Via": invite.headers["Via"] + "c",
-                    "CSeq": "2 INVITE",
-                    challenge.header: sip.credentials(parameters),
-                }
+                invite.headers |= {"Via": invite.headers["Via"] + "c", "CSeq": "2 INVITE"}
+                sip.sign(invite, ACCOUNT, sip.password_of(ACCOUNT), challenge)
                 self.send(invite)
 
 

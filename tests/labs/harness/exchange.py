@@ -6,31 +6,20 @@ A call from the carrier rings the customer's phones for a moment, and then leave
 named after the caller's number.
 """
 
-import contextlib
 import itertools
-import queue
-import socket
-import struct
-import threading
 import time
 from pathlib import Path
-from typing import Self
 
-from labs.harness import sip
+from labs.harness.carrier import CARRIER, Carrier
 from labs.harness.cluster import Cluster
 from labs.harness.errors import Failure
 from labs.harness.host import Host
 from labs.harness.office import Office
 from labs.harness.processes import run
 from labs.harness.softphones import Baresip, Linphone, Softphone
-from labs.harness.switch import add_address
 from labs.harness.waiting import wait
 
-CARRIER = ("10.77.0.250", 5060)
 VOICEMAILS = "/var/spool/asterisk/voicemail"
-PACKET_SECONDS = 0.02
-# Seconds after which the carrier gives a call up. Ringing and recording take three.
-GIVES_UP = 12
 MODULES = "app_record format_pcm func_callerid res_pjsip_outbound_registration res_pjsip_endpoint_identifier_ip"
 # A shell script that lets phones behind NAT reach the reference guest on each transport, and call each other.
 OPEN = """set -e
@@ -106,124 +95,28 @@ def open_to_offices(host: Host, server: str) -> None:
     host.inside(server, "systemctl", "restart", "asterisk")
 
 
-class Carrier:
-    """Sends the calls for a number to the address that has registered it last."""
-
-    def __init__(self) -> None:
-        add_address(CARRIER[0])
-        self.wire = socket.socket(type=socket.SOCK_DGRAM)
-        self.media = socket.socket(type=socket.SOCK_DGRAM)
-        self.wire.bind(CARRIER)
-        self.wire.settimeout(0.2)
-        self.media.bind((CARRIER[0], 0))
-        self.contacts: dict[str, tuple[str, int]] = {}
-        # Every address that has ever registered each number.
-        self.registrants: dict[str, set[str]] = {}
-        self.messages: queue.Queue[sip.Received] = queue.Queue(maxsize=1000)
-        self.is_over = False
-        self.thread = threading.Thread(target=self.serve)
-
-    def __enter__(self) -> Self:
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.is_over = True
-        self.thread.join()
-        self.wire.close()
-        self.media.close()
-
-    def serve(self) -> None:
-        while not self.is_over:
-            with contextlib.suppress(OSError, queue.Full):
-                data, sender = self.wire.recvfrom(4096)
-                self.receive(sip.Received(data), sender)
-
-    def receive(self, message: sip.Received, sender: tuple[str, int]) -> None:
-        answer = sip.response("200 OK", message.fields)
-        if message.text.startswith("REGISTER "):
-            number = message.fields["To"].partition("sip:")[2].partition("@")[0]
-            self.contacts[number] = sender
-            self.registrants.setdefault(number, set()).add(sender[0])
-            answer.headers |= {"Contact": message.fields.get("Contact", ""), "Expires": "20"}
-        else:
-            self.messages.put_nowait(message)
-        if not message.status:
-            self.wire.sendto(bytes(answer), sender)
-
-    def session(self) -> str:
-        return "\r\n".join(
-            [
-                "v=0",
-                f"o=- 1 1 IN IP4 {CARRIER[0]}",
-                "s=-",
-                f"c=IN IP4 {CARRIER[0]}",
-                "t=0 0",
-                f"m=audio {self.media.getsockname()[1]} RTP/AVP 0",
-                "",
-            ]
-        )
-
-    def call(self, number: str, caller: str) -> bool:
-        """Whether the system has answered, has recorded, and has hung up."""
-        if not (system := self.contacts.get(number)):
-            return False
-        invite = sip.request("INVITE", caller, CARRIER, system[0], to=number)
-        invite.headers["Content-Type"] = "application/sdp"
-        invite.body = self.session()
-        self.wire.sendto(bytes(invite), system)
-        began = time.monotonic()
-        port = 0
-        is_heard = False
-        for sent in itertools.count():
-            if began + (GIVES_UP if is_heard else 2) < time.monotonic():
-                return False
-            if port:
-                self.media.sendto(
-                    struct.pack("!BBHII", 0x80, 0, sent, sent * 160, 1) + b"\x55" * 160, (system[0], port)
-                )
-            with contextlib.suppress(queue.Empty):
-                message = self.messages.get(timeout=PACKET_SECONDS)
-                if message.fields.get("Call-ID") != invite.headers["Call-ID"]:
-                    continue
-                is_heard = True
-                if message.text.startswith("BYE "):
-                    return bool(port)
-                if 200 <= message.status:
-                    self.acknowledge(invite, message, system)
-                    if message.status != 200:
-                        return False
-                    port = int(message.text.partition("m=audio ")[2].split()[0])
-        return False
-
-    def acknowledge(self, invite: sip.Message, answer: sip.Received, system: tuple[str, int]) -> None:
-        headers = {name: invite.headers[name] for name in ("Via", "Max-Forwards", "From", "Call-ID")}
-        if answer.status == 200:
-            headers["Via"] += "a"
-        headers |= {"To": answer.fields["To"], "CSeq": "1 ACK"}
-        self.wire.sendto(bytes(sip.Message(invite.first.replace("INVITE", "ACK"), headers)), system)
-
-
 class Customer:
-    """A customer with one server, one number at the carrier, and an office with a phone for each
-    transport.
-    """
+    """A customer with one server, one number at the carrier, and an office with a phone for each transport."""
 
     def __init__(
-        self, cluster: Cluster, name: str, host: Host, guest: Path, transports: tuple[str, ...] = ("udp",)
+        self,
+        cluster: Cluster,
+        name: str,
+        host: Host,
+        guest: Path,
+        transports: tuple[str, ...] = ("udp",),
+        is_watched: bool = True,
     ) -> None:
         index = len(cluster.addresses)
         self.name = name
         self.server = f"{name}-pbx"
         self.number = f"555010{index}"
-        self.address = cluster.addresses[self.server] = f"10.77.0.{20 + index}"
         # The callers whose voicemails the system has acknowledged.
         self.voicemails: set[str] = set()
         host.palisade(f"customer add {name}")
-        host.palisade(
-            f"server add {self.server} --customer {name} --host {host.name} --network LAN --address {self.address} "
-            f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin",
-            "Vb7-kq2-Lm9x",
+        options = f"--customer {name} --network LAN --image {guest.resolve()} --memory 384M --grace 30"
+        self.address = cluster.add_server(
+            self.server, f"{options} --root-password-stdin", "Vb7-kq2-Lm9x", host, is_watched=False
         )
         dialled = "&".join(f"PJSIP/{100 + index}" for index in range(len(transports)))
         script = SET_UP.format(
@@ -231,6 +124,8 @@ class Customer:
         )
         host.inside(self.server, "sh", stdin=script)
         open_to_offices(host, self.server)
+        if is_watched:
+            cluster.lab.watch(self.server, self.address)
         self.office = cluster.lab.enter_context(Office(f"10.77.0.{200 + index}"))
         self.phones: list[Softphone] = []
         for position, transport in enumerate(transports):

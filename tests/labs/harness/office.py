@@ -4,10 +4,9 @@ switch of the cluster ── router, with one public address ── phones 192.1
 """
 
 import contextlib
-import subprocess
 
-from labs.harness.processes import command_of, run
-from labs.harness.waiting import wait
+from labs.harness.namespaces import Namespace
+from labs.harness.switch import ip
 
 PHONES = "192.168.1.2"
 RULES = """table ip router {
@@ -21,50 +20,28 @@ KEEPS_PORTS = 3600
 
 class Office(contextlib.ExitStack):
     def __init__(self, address: str, gateway: str | None = None) -> None:
+        """`address` is the public one. Without a gateway the office reaches only what is on the switch."""
         super().__init__()
-        # Two processes that each hold a network namespace.
-        self.router, self.room = self.add_namespace(), self.add_namespace()
-        run(
-            "ip",
-            "-batch",
-            "-",
-            stdin=f"""link add office{address.rpartition(".")[2]} up master switch type veth peer name wan netns {self.router}
-            link add lan netns {self.router} type veth peer name eth0 netns {self.room}""",
+        self.router = self.enter_context(Namespace())
+        self.room = self.enter_context(Namespace())
+        port = f"office{address.rpartition('.')[2]}"
+        ip(
+            f"link add {port} up master switch type veth peer name wan netns {self.router.pid}",
+            f"link add lan netns {self.router.pid} type veth peer name eth0 netns {self.room.pid}",
         )
-        at_router = ("nsenter", f"--target={self.router}", "--net")
-        run(
-            *at_router,
-            "ip",
-            "-batch",
-            "-",
-            stdin=f"""address add {address}/24 dev wan
-            address add 192.168.1.1/24 dev lan
-            link set wan up
-            link set lan up""",
+        self.router.ip(
+            f"address add {address}/24 dev wan",
+            "address add 192.168.1.1/24 dev lan",
+            "link set wan up",
+            "link set lan up",
         )
         if gateway:
-            run(*at_router, "ip", "route", "add", "default", "via", gateway)
-        run(*at_router, "nft", "--file", "-", stdin=RULES)
-        timeouts = (f"net.netfilter.nf_conntrack_udp_{name}={KEEPS_PORTS}" for name in ("timeout", "timeout_stream"))
-        run(*at_router, "sysctl", "net.ipv4.ip_forward=1", *timeouts)
-        run(
-            *self.enter(),
-            "ip",
-            "-batch",
-            "-",
-            stdin=f"""address add {PHONES}/24 dev eth0
-            link set lo up
-            link set eth0 up
-            route add default via 192.168.1.1""",
-        )
-
-    def add_namespace(self) -> int:
-        """It ends with this process, however that ends."""
-        holder = subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE)
-        self.callback(holder.communicate)
-        wait("a namespace is made", lambda: command_of(holder.pid)[:1] == ["cat"], pause=0.02)
-        return holder.pid
+            self.router.ip(f"route add default via {gateway}")
+        self.router.run("nft", "--file", "-", stdin=RULES)
+        timeouts = [f"net.netfilter.nf_conntrack_udp_{name}={KEEPS_PORTS}" for name in ("timeout", "timeout_stream")]
+        self.router.run("sysctl", "net.ipv4.ip_forward=1", *timeouts)
+        self.room.ip(f"address add {PHONES}/24 dev eth0", "link set eth0 up", "route add default via 192.168.1.1")
 
     def enter(self) -> list[str]:
         """The command prefix that runs a program among the phones."""
-        return ["nsenter", f"--target={self.room}", "--net"]
+        return self.room.enter()

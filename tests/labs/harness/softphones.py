@@ -17,9 +17,9 @@ from labs.harness import sip
 from labs.harness.errors import Failure, SetupError
 from labs.harness.namespaces import inside
 from labs.harness.office import PHONES, Office
+from labs.harness.phone import PORTS
 from labs.harness.waiting import wait
 
-PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
 # Samples a second, samples a packet, and the pitch in hertz of what a phone says to the echo.
 RATE = 8000
 PACKET = 160
@@ -49,7 +49,8 @@ class Softphone:
         """
         if not shutil.which(self.program):
             raise SetupError(f"{self.program} is missing: run scripts/setup.sh test")
-        self.office, self.address = (site, PHONES) if isinstance(site, Office) else (None, site)
+        self.office = site if isinstance(site, Office) else None
+        self.address = PHONES if isinstance(site, Office) else site
         self.folder = folder
         self.system = system
         self.index = index
@@ -61,6 +62,9 @@ class Softphone:
         self.log = folder / "phone.log"
         folder.mkdir()
         self.switch_on()
+
+    def password(self) -> str:
+        return sip.password_of(self.account)
 
     def launch(self, *words: object) -> None:
         command = [*(self.office.enter() if self.office else []), *WITHOUT_PRIVILEGES, self.program, *map(str, words)]
@@ -105,7 +109,7 @@ class Baresip(Softphone):
     def switch_on(self) -> None:
         control = (self.address, 4444 + self.index)
         (self.folder / "accounts").write_text(
-            f"<sip:{self.account}@{self.domain()}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n"
+            f"<sip:{self.account}@{self.domain()}>;auth_pass={self.password()};regint={self.registers_for}\n"
         )
         modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
         (self.folder / "config").write_text(
@@ -113,11 +117,15 @@ class Baresip(Softphone):
             f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}"
         )
         self.launch("-4", *self.flags, "-f", self.folder)
-        with inside(self.office.room) if self.office else contextlib.nullcontext():
+        with inside(self.office.room.pid) if self.office else contextlib.nullcontext():
             self.events = socket.socket()
             self.received = ""
         wait("the phone starts", lambda: self.events.connect_ex(control) == 0)
         self.events.setblocking(False)
+
+    def order(self, command: str, parameters: str = "") -> None:
+        text = json.dumps({"command": command, "params": parameters})
+        self.events.sendall(f"{len(text)}:{text},".encode())
 
     def close(self) -> None:
         super().close()
@@ -174,10 +182,6 @@ class EchoingBaresip(Baresip):
 
         return wait(f"{self.domain()} accepts the phone's {method}", answer, ECHO_WITHIN)
 
-    def order(self, command: str, parameters: str = "") -> None:
-        text = json.dumps({"command": command, "params": parameters})
-        self.events.sendall(f"{len(text)}:{text},".encode())
-
     def echoes(self) -> int:
         sound = b"".join(record.read_bytes().partition(b"data")[2][4:] for record in self.folder.glob("dump-*-dec.wav"))
         return sum(
@@ -227,7 +231,7 @@ reg_sendregister=1
 publish=0
 [auth_info_0]
 username={self.account}
-passwd={sip.password_of(self.account)}
+passwd={self.password()}
 [rtp]
 audio_rtp_port=-1
 """)

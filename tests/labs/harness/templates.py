@@ -40,10 +40,11 @@ def fetch(program: Path, template: str) -> None:
 def build(program: Path, template: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as free:
         console = f"127.0.0.1:{free.getsockname()[1]}"
-    command = [program.resolve(), "demo", "--template", template, "--cache", CACHE, "--console", console]
+    command = [str(program.resolve()), "demo", "--template", template, "--cache", str(CACHE), "--console", console]
     with subprocess.Popen(
         command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     ) as demo:
+        assert demo.stdout
         output = ""
         try:
             # The demo prints its console's address once it has the archive.

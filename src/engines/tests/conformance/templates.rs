@@ -169,6 +169,7 @@ fn run_phone(host: &Host, server: &str, line: &str) -> String {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/conformance/phone.py");
     output_of(
         host.command("python3")
+            .env("PYTHONPATH", Path::new(WORKSPACE).join("tests"))
             .args(["-B", script, server])
             .args(line.split(' ')),
     )
@@ -316,7 +317,7 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
 }
 
 #[test]
-#[ignore = "downloads and boots Debian: make test-hosting"]
+#[ignore = "downloads and boots Debian"]
 fn asterisk_is_a_telephone_system_with_voicemail() {
     require_root!();
     let host = try_telephone_system("asterisk");
@@ -354,7 +355,7 @@ fn asterisk_is_a_telephone_system_with_voicemail() {
 }
 
 #[test]
-#[ignore = "downloads and boots Debian: make test-hosting"]
+#[ignore = "downloads and boots Debian"]
 fn kamailio_is_a_telephone_system() {
     require_root!();
     let host = try_telephone_system("kamailio");
@@ -363,7 +364,7 @@ fn kamailio_is_a_telephone_system() {
 }
 
 #[test]
-#[ignore = "downloads and boots Debian: make test-hosting"]
+#[ignore = "downloads and boots Debian"]
 fn debian_has_the_basics_and_runs_sshd_only_with_a_key() {
     require_root!();
     let host = host_with("debian");
