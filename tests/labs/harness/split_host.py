@@ -31,7 +31,8 @@ class SplitHost(Host):
         self.ip("link set eth1 up", f"address add {self.address}/24 dev eth1")
         disk = self.folder / "disk"
         data = super().data()
-        if is_new := not disk.exists():
+        is_new = not disk.exists()
+        if is_new:
             run("mkfs.ext4", "-q", disk, "4G")
         data.mkdir(exist_ok=True)
         self.run("mount", "--options", "loop", disk, data)
@@ -50,10 +51,11 @@ class SplitHost(Host):
 
     @contextlib.contextmanager
     def hung_disk(self) -> Iterator[None]:
-        command = ["nsenter", f"--target={self.init}", "--mount", "sh", "-c", FREEZE, super().data()]
+        command = ["nsenter", f"--target={self.init}", "--mount", "sh", "-c", FREEZE, str(super().data())]
         with subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
         ) as freezer:
+            assert freezer.stdout
             if not select.select([freezer.stdout], [], [], 60)[0]:
                 raise SetupError(f"cannot freeze the disk of {self.name}")
             yield

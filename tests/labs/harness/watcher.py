@@ -59,9 +59,7 @@ NOT_FROM_HOSTS = (
 
 @dataclass
 class Span:
-    """A run of a server's frames from one link, with none from another in between. Times are the
-    kernel's.
-    """
+    """A run of a server's frames from one link, with none from another in between. Times are the kernel's."""
 
     link: str
     first: float
@@ -70,6 +68,10 @@ class Span:
 
 class Twice(Failure):
     """A server was on the network at two hosts."""
+
+
+def mac_bytes(mac: str) -> bytes:
+    return bytes.fromhex(mac.replace(":", ""))
 
 
 def request(address: str) -> bytes:
@@ -83,15 +85,8 @@ def packet(host: Host, source: str, target: str, protocol: int, body: bytes) -> 
     head = struct.pack("!BBHIBB", 0x45, 0, 20 + len(body), 0, 8, protocol)
     addresses = socket.inet_aton(source) + socket.inet_aton(target)
     checksum = -int.from_bytes(head + addresses) % 0xFFFF
-    return (
-        bytes.fromhex(host.mac.replace(":", ""))
-        + OWN_MAC
-        + IPV4.to_bytes(2)
-        + head
-        + checksum.to_bytes(2)
-        + addresses
-        + body
-    )
+    ethernet = mac_bytes(host.mac) + OWN_MAC + IPV4.to_bytes(2)
+    return ethernet + head + checksum.to_bytes(2) + addresses + body
 
 
 def probes(host: Host, other: Host, address: str, network: str, numbers: set[int]) -> list[bytes]:
@@ -120,30 +115,42 @@ def sources(frame: bytes) -> tuple[bytes, bytes]:
     return frame[6:12], frame[start : start + 4] if start else b""
 
 
+def tunnel_numbers(hosts: list[Host]) -> set[int]:
+    return {number for host in hosts for device, number in tunnels(host).items() if device.startswith("palx")}
+
+
+def open_wire() -> socket.socket:
+    """One socket for all links, so that their frames are in one queue."""
+    wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL))
+    program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in NOT_FROM_HOSTS))
+    reference = struct.pack("HP", len(NOT_FROM_HOSTS), ctypes.addressof(program))
+    wire.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, reference)
+    wire.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 256 << 20)
+    wire.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
+    wire.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
+    wire.setblocking(False)
+    # Reading clears the count of frames that were lost before the filter and the buffer were set.
+    wire.getsockopt(SOL_PACKET, PACKET_STATISTICS, 8)
+    return wire
+
+
 class Watcher:
     def __init__(self, hosts: list[Host], servers: list[Row], network: str = "switch") -> None:
+        """`network` is the kind that the servers are on: "switch", "routed" or "spanning"."""
         self.links = [host.name for host in hosts]
-        numbers = (
-            set()
-            if network != "spanning"
-            else wait(
-                "the network has a tunnel",
-                lambda: {
-                    number for host in hosts for device, number in tunnels(host).items() if device.startswith("palx")
-                },
-            )
-        )
-        self.requests = [
-            (host.name, frame)
-            for index, host in enumerate(hosts)
-            for server in servers
-            for frame in probes(host, hosts[index - 1], server["address"], network, numbers)
-        ]
+        numbers: set[int] = set()
+        if network == "spanning":
+            numbers = wait("the network has a tunnel", lambda: tunnel_numbers(hosts))
+        self.requests: list[tuple[str, bytes]] = []
+        for index, host in enumerate(hosts):
+            for server in servers:
+                frames = probes(host, hosts[index - 1], server["address"], network, numbers)
+                self.requests += [(host.name, frame) for frame in frames]
         self.announcers = hosts if network == "routed" else []
         # For each address, the hosts that have had it in their table.
         self.routes: dict[str, list[Span]] = {server["address"]: [] for server in servers if self.announcers}
         self.names = {socket.inet_aton(server["address"]): server["name"] for server in servers}
-        self.names |= {bytes.fromhex(server["mac"].replace(":", "")): server["name"] for server in servers}
+        self.names |= {mac_bytes(server["mac"]): server["name"] for server in servers}
         self.spans: dict[str, list[Span]] = {server["name"]: [] for server in servers}
         self.frames = 0
         # How often each server was asked on the switch, and has answered.
@@ -152,18 +159,7 @@ class Watcher:
         self.lock = threading.Lock()
         self.is_over = threading.Event()
         self.thread = threading.Thread(target=self.watch)
-        # One socket for all links, so that their frames are in one queue.
-        self.wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL))
-        program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in NOT_FROM_HOSTS))
-        self.wire.setsockopt(
-            socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(NOT_FROM_HOSTS), ctypes.addressof(program))
-        )
-        self.wire.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 256 << 20)
-        self.wire.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
-        self.wire.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
-        self.wire.setblocking(False)
-        # Reading clears the count of frames that were lost before the filter and the buffer were set.
-        self.wire.getsockopt(SOL_PACKET, PACKET_STATISTICS, 8)
+        self.wire = open_wire()
         # The switch must not learn from the answers where a server is: that is the product's work.
         run(
             "nft",
