@@ -1,7 +1,13 @@
 """The form of a case: one value for each choice that a sender has."""
 
 import random
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+
+Form = dict[str, str]
+
+# Further cases would have addresses in the control's network.
+MOST_CASES = 19_000
 
 
 class Choice:
@@ -10,28 +16,31 @@ class Choice:
     A value that is listed twice is drawn twice as often.
     """
 
-    def __init__(self, odds, values, only=lambda form: True):
+    def __init__(self, odds: float, values: str, only: Callable[[Form], bool] = lambda form: True) -> None:
         self.odds = odds
         self.values = values.split()
         self.only = only
 
 
 class Forms:
-    def __init__(self, choices, useless=()):
+    def __init__(self, choices: dict[str, Choice], useless: Iterable[str]) -> None:
         """`useless` has the choices, alone or together, that mean nothing to the server."""
         self.choices = choices
         self.useless = [set(words.split()) for words in useless]
         self.plain = {name: choice.values[0] for name, choice in choices.items()}
 
-    def others(self, form, name):
+    def others(self, form: Form, name: str) -> list[str]:
         """The values that can replace the plain one of a choice in this form."""
         if form[name] != self.plain[name] or not self.choices[name].only(form):
             return []
         chosen = {f"{key}={value}" for key, value in form.items() if key != name}
-        return [value for value in self.choices[name].values[1:]
-                if not any(words <= chosen | {f"{name}={value}"} for words in self.useless)]
 
-    def draw(self, seed, number):
+        def is_useless(value: str) -> bool:
+            return any(words <= chosen | {f"{name}={value}"} for words in self.useless)
+
+        return [value for value in self.choices[name].values[1:] if not is_useless(value)]
+
+    def draw(self, seed: int, number: int) -> Form:
         """The same seed and number give the same form, however many cases a run has."""
         prng = random.Random(f"{seed}/{number}")
         form = dict(self.plain)
@@ -43,7 +52,7 @@ class Forms:
                 form[name] = prng.choice(others)
         return form
 
-    def read(self, words):
+    def read(self, words: str) -> Form:
         form = dict(self.plain)
         for word in words.split():
             name, _, value = word.partition("=")
@@ -52,12 +61,14 @@ class Forms:
             form[name] = value
         return form
 
-    def around(self, form):
+    def around(self, form: Form) -> list[Form]:
         """This form, and each that differs from it in one choice."""
-        return [form] + [
-            form | {name: value} for name in self.choices for value in dict.fromkeys(self.others(form, name))]
+        forms = [form]
+        for name in self.choices:
+            forms += [form | {name: value} for value in dict.fromkeys(self.others(form, name))]
+        return forms
 
-    def words(self, form):
+    def words(self, form: Form) -> str:
         """The whole form: choices that are left out have their plain value."""
         return " ".join(f"{name}={value}" for name, value in form.items() if value != self.plain[name])
 
@@ -65,28 +76,25 @@ class Forms:
 @dataclass
 class Case:
     number: int
-    form: dict
+    form: Form
 
-    def address(self, role=0, host=7):
+    def address(self, role: int = 0, host: int = 7) -> str:
         """Each role of each case has a /24 of its own."""
         return f"10.{1 + 80 * role + self.number // 250}.{self.number % 250}.{host}"
 
-    def unwatched(self, host):
+    def unwatched(self, host: int) -> str:
         return f"172.16.{self.number // 100}.{2 * (self.number % 100) + 1 + host}"
 
     @property
-    def account(self):
+    def account(self) -> str:
         return str(50_000 + self.number)
-
-
-MOST_CASES = 20_000
 
 
 @dataclass
 class Outcome:
     group: str
     count: int = 0
-    fault: str = ""
+    faults: list[str] = field(default_factory=list)
     # The reason why the case proves nothing.
     empty: str = ""
     waited: float = 0

@@ -5,7 +5,7 @@ see: unless the server tells a right password from a wrong one there, the case s
 
 At most three guesses are under way at once: nothing can stop packets that were sent before the
 first answer. A guesser whose budget is used up waits until the kernel drops his address, for
-`--patience` seconds at most, and then goes on in either case. Run it on an idle machine: if the
+PATIENCE seconds at most, and then goes on in either case. Run it on an idle machine: if the
 first drop comes late, a guesser with an account adds a few guesses at his own phone's port.
 
 One kind cannot be dropped: guesses of a known source that a blind forger could send in its
@@ -17,12 +17,13 @@ import asyncio
 import contextlib
 import time
 
-import sip
-from forms import Outcome
-from guess_forms import CHOICES, USELESS, has_account, is_udp
-from guesser import UNANSWERED, Guesser
-from lab import LONG, SetupError, within
-from wire import Line
+from labs.harness import sip
+from labs.protection.forms import Case, Form, Outcome
+from labs.protection.guess_forms import CHOICES, USELESS, has_account, is_udp
+from labs.protection.guesser import UNANSWERED, Guesser
+from labs.protection.pbx import Pbx
+from labs.protection.search import SERVERS, Search
+from labs.protection.waiting import LONG, PATIENCE, within
 
 UNKNOWN_SOURCE_BUDGET = 12
 KNOWN_SOURCE_BUDGET = 60
@@ -37,40 +38,33 @@ IN_USE = 20
 REHEARSED = 21
 
 
-def could_be_forged(form):
+def could_be_forged(form: Form) -> bool:
     """Whether a blind forger could send the same guesses in the name of a known source."""
-    is_blind = (form["nonce"] in ("made-up", "from-other-address") or form["nonces"] == "shared"
-                or form["via"] == "maddr")
+    is_blind = (
+        form["nonce"] in ("made-up", "from-other-address") or form["nonces"] == "shared" or form["via"] == "maddr"
+    )
     return form["standing"] != "none" and is_udp(form) and is_blind
 
 
-class Guesses:
+class Guesses(Search):
     choices = CHOICES
     useless = USELESS
     counted = "passwords checked"
-    # These look at many sources together: one case would stop the next, and hide its hole.
-    rules_off = ("account-under-attack", "distributed-guessing", "flood")
 
-    def __init__(self, cases, options):
-        self.options = options
-        guessers_accounts = [case.account for case in cases if has_account(case.form)]
-        self.accounts = [*TARGETS["401"], *TARGETS["403"], *guessers_accounts]
-        self.partners = [case.address() for case in cases if "partner" in case.form["standing"]]
-        self.host = self.server = None
+    def make_server(self, name: str) -> Pbx:
+        own_accounts = [case.account for case in self.cases if has_account(case.form)]
+        server = SERVERS[name](self.lab, self.host, [*TARGETS["401"], *TARGETS["403"], *own_accounts])
+        for case in self.cases:
+            if "partner" in case.form["standing"]:
+                server.add_partner(case.address())
+        return server
 
-    async def prepare(self, host, server):
-        self.host = host
-        self.server = server
-        for system in server.systems.values():
+    async def prepare(self) -> None:
+        for system in self.server.systems.values():
             for index, accounts in enumerate(TARGETS.values()):
-                with Line(f"10.250.{index}.7", system) as phone:
-                    if await phone.register(accounts[IN_USE], LONG) != 200:
-                        raise SetupError("an honest phone cannot register")
+                await self.register_resident(index, accounts[IN_USE], system)
 
-    async def finish(self, _outcomes):
-        pass
-
-    async def run(self, case):
+    async def run(self, case: Case) -> Outcome:
         form = case.form
         system = self.server.systems[form["nonces"]]
         group = form["standing"]
@@ -92,7 +86,7 @@ class Guesses:
                 outcome.empty = "the source did not get its standing"
                 return outcome
             began = time.monotonic()
-            outcome.waited = await self.attack(guesser, budget, 0 if is_forgeable else self.options.patience)
+            outcome.waited = await self.attack(guesser, budget, 0 if is_forgeable else PATIENCE)
             took = time.monotonic() - began - outcome.waited
         outcome.count = await self.server.checked(guesser.address)
         if not outcome.count:
@@ -100,15 +94,18 @@ class Guesses:
         elif budget < outcome.count and 60 < took:
             outcome.empty = "the machine was too slow for the budget of a minute"
         elif budget < outcome.count - guesser.forgeable and not is_forgeable:
-            outcome.fault = f"{outcome.count} passwords checked, {budget} allowed"
+            outcome.faults.append(f"{outcome.count} passwords checked, {budget} allowed")
         elif budget < outcome.count and not await within(LONG, lambda: self.is_reported(guesser.address), 0.5):
-            outcome.fault = f"{outcome.count} passwords checked, and no attack is reported"
+            outcome.faults.append(f"{outcome.count} passwords checked, and no attack is reported")
         return outcome
 
-    async def is_reported(self, address):
-        return any(attack["source"] == address for attack in await self.host.rows(f"/attacks?q=from:{address}"))
+    async def is_reported(self, address: str) -> bool:
+        attacks = await asyncio.to_thread(self.host.rows, f"/attacks?q=from:{address}")
+        return any(attack["source"] == address for attack in attacks)
 
-    async def rehearse(self, case, system):
+    async def rehearse(self, case: Case, system: str) -> bool:
+        """Whether the server tells a right password from a wrong one in this form."""
+
         async def never(*_):
             return False
 
@@ -120,7 +117,7 @@ class Guesses:
             right = await guesser.guess([user], sip.password_of(user))
             return not any(answer.refuses() for answer in right) and await self.server.checked(guesser.address) == 1
 
-    async def gain_standing(self, guesser):
+    async def gain_standing(self, guesser: Guesser) -> bool:
         if has_account(guesser.form):
             for _ in range(1 if guesser.form["own-spelling"] == "one" else 6):
                 if not await guesser.register():
@@ -135,15 +132,16 @@ class Guesses:
         guesser.answer_unasked()
         return True
 
-    async def attack(self, guesser, budget, timeout):
+    async def attack(self, guesser: Guesser, budget: int, timeout: float) -> float:
         """Guesses until nothing is answered any more; returns the seconds of waiting for a drop."""
         form = guesser.form
         accounts = TARGETS[guesser.form["refusal"]]
-        users = {"one": accounts[:1], "four": accounts[:4], "many": accounts[:IN_USE],
-                 "in-use": [accounts[IN_USE]]}[form["targets"]]
+        users = {"one": accounts[:1], "four": accounts[:4], "many": accounts[:IN_USE], "in-use": [accounts[IN_USE]]}[
+            form["targets"]
+        ]
         interval = {"each-guess": 1, "each-4": 4, "each-9": 9}.get(form["own-registers"], MOST_GUESSES)
         silences = 0
-        waited = 0
+        waited = 0.0
         registered_at = 0
         while guesser.sent < MOST_GUESSES and silences < (5 if guesser.phone else 4):
             burst = {"two-at-once": 2, "three-at-once": 3}.get(form["pace"], 1)

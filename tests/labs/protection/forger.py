@@ -7,9 +7,10 @@ import asyncio
 import itertools
 import random
 
-import sip
-from forms import Choice
-from wire import Line, send_raw
+from labs.harness import sip
+from labs.protection.datagrams import send_raw
+from labs.protection.forms import Choice
+from labs.protection.line import Line
 
 
 def among(*attacks):
@@ -19,13 +20,15 @@ def among(*attacks):
 CHOICES = {
     "victim": Choice(0.35, "phone tcp-phone tcp-phone phone-on-5060 no-phone late-phone late-tcp-phone"),
     "nonces": Choice(0.4, "own shared"),
-    "attack": Choice(0.85, "guesses guesses guesses users prefixes prefixes far-numbers scanner tool injection "
-                           "malformed flood answers challenges mixed mixed"),
+    "attack": Choice(
+        0.85,
+        "guesses guesses guesses users prefixes prefixes far-numbers scanner tool injection "
+        "malformed flood answers challenges mixed mixed",
+    ),
     "port": Choice(0.6, "phones one new 5060 53"),
     "method": Choice(0.4, "usual REGISTER INVITE OPTIONS SUBSCRIBE"),
     "account": Choice(0.6, "phones another many"),
-    "nonce": Choice(0.7, "made-up asked-before asked-between asked-by-tcp redirected",
-                    among("guesses", "mixed")),
+    "nonce": Choice(0.7, "made-up asked-before asked-between asked-by-tcp redirected", among("guesses", "mixed")),
     "count": Choice(0.2, "1 rising", among("guesses", "mixed")),
     "follow-up": Choice(0.7, "none ack ack ack ack-twice bye cancel again-with-tag"),
     "tag": Choice(0.6, "branch asked-before asked-after made-up", lambda form: form["follow-up"] != "none"),
@@ -47,8 +50,7 @@ class Forger:
         self.phone_port = phone_port
         self.prng = random.Random(case.number)
         self.fixed = sip.token()
-        # The forger asks from a new address each time, so that a block of one address does not stop
-        # him.
+        # The forger asks from a new address each time, so that a block of one address does not stop him.
         self.own_hosts = itertools.cycle(range(1, 255))
         self.challenge = None
         self.sent = 0
@@ -60,7 +62,7 @@ class Forger:
     async def ask(self, message, transport="udp"):
         """The server's answer to the same request from an address of his own."""
         with Line(self.case.address(1, next(self.own_hosts)), self.system, transport) as line:
-            return await line.exchange(message, 0.9)
+            return await line.exchange(message, 0.9, repeats=False)
 
     async def redirect(self, source, message):
         """The answer to a forged request whose Via names an address of his own as `maddr`."""
@@ -73,13 +75,17 @@ class Forger:
                 return None
 
     def request(self, attack, source, number):
-        user = {"phones": self.case.account, "another": OTHER_ACCOUNTS[0],
-                "many": OTHER_ACCOUNTS[number % len(OTHER_ACCOUNTS)]}[self.form["account"]]
+        user = {
+            "phones": self.case.account,
+            "another": OTHER_ACCOUNTS[0],
+            "many": OTHER_ACCOUNTS[number % len(OTHER_ACCOUNTS)],
+        }[self.form["account"]]
         user = {"users": str(7000 + number), "injection": f"{number}'or'1'='1'--"}.get(attack, user)
         prefix = ("00", "900", "011", "+", "000", "9011", "810")[number % 7]
         to = {"prefixes": f"{prefix}442079460123", "far-numbers": f"0088216{5550100 + number}"}.get(attack)
-        usual = "INVITE" if to else "OPTIONS" if attack in ("scanner", "flood") else "REGISTER"
-        method = usual if to or self.form["method"] == "usual" else self.form["method"]
+        method = "INVITE" if to else self.form["method"]
+        if method == "usual":
+            method = "OPTIONS" if attack in ("scanner", "flood") else "REGISTER"
         message = sip.request(method, user, source, self.system, to=to)
         start, _, fresh = message.headers["Via"].partition(";branch=")
         branch = {"new": fresh, "same": f"z9hG4bK{self.fixed}", "no-cookie": sip.token()}.get(self.form["branch"])
@@ -104,16 +110,16 @@ class Forger:
         else:
             response = await self.ask(plain(), "tcp" if how == "asked-by-tcp" else "udp")
         self.forge(source, plain())
-        self.challenge = response and response.challenge() or sip.Challenge("asterisk", sip.token())
+        return (response and response.challenge()) or sip.Challenge("asterisk", sip.token())
 
     async def sign(self, message, user, source, number):
         if not self.challenge:
-            await self.learn_nonce(source, number)
+            self.challenge = await self.learn_nonce(source, number)
         challenge = self.challenge
         if self.form["nonce"] == "made-up":
             challenge = sip.Challenge(challenge.realm, f"1/{sip.token()}", challenge.header)
-        parameters = sip.digest(message, user, f"wrong{number}", challenge, number + 1 if self.form["count"] == "rising" else 1)
-        message.more.append((challenge.header, sip.credentials(parameters)))
+        count = number + 1 if self.form["count"] == "rising" else 1
+        sip.sign(message, user, f"wrong{number}", challenge, count)
 
     async def converse(self, source, message):
         """Forges a request, and what a sender who had read the answer would send next."""
@@ -127,22 +133,32 @@ class Forger:
         await asyncio.sleep(0.02)
         if how == "asked-after":
             response = await self.ask(message)
-        tag = response.tag() if response else sip.token() if how == "made-up" else message.headers["Via"].partition("branch=")[2]
+        if response:
+            tag = response.tag()
+        elif how == "made-up":
+            tag = sip.token()
+        else:
+            tag = message.headers["Via"].partition("branch=")[2]
         usual, uri, _ = message.first.split()
         method = {"bye": "BYE", "cancel": "CANCEL", "again-with-tag": usual}.get(follow_up, "ACK")
-        changes = {"To": f"{message.headers['To']};tag={tag}", "CSeq": f"{1 if method in ('ACK', 'CANCEL') else 2} {method}"}
+        sequence = 1 if method in ("ACK", "CANCEL") else 2
+        changes = {"To": f"{message.headers['To']};tag={tag}", "CSeq": f"{sequence} {method}"}
         for _ in range(2 if follow_up == "ack-twice" else 1):
             self.forge(source, sip.Message(f"{method} {uri} SIP/2.0", message.headers | changes))
 
     def answer(self, attack, source, number):
         """An answer to a request that the server never sent."""
-        method = "BYE" if attack == "challenges" else ("REGISTER", "OPTIONS", "INVITE")[number % 3]
+        if attack == "challenges":
+            method = "BYE"
+            status = "407 Proxy Authentication Required"
+            header = "Proxy-Authenticate"
+        else:
+            method = ("REGISTER", "OPTIONS", "INVITE")[number % 3]
+            status = self.prng.choice(("200 OK", "401 Unauthorized", "403 Forbidden", "404 Not Found"))
+            header = "WWW-Authenticate"
         asked = sip.request(method, self.case.account, (self.system, 5060), source[0])
-        status = "407 Proxy Authentication Required" if attack == "challenges" else self.prng.choice(
-            ("200 OK", "401 Unauthorized", "403 Forbidden", "404 Not Found"))
         message = sip.response(status, asked.headers)
-        message.more.append(("Proxy-Authenticate" if attack == "challenges" else "WWW-Authenticate",
-                             f'Digest realm="asterisk", nonce="{sip.token()}"'))
+        message.more.append((header, f'Digest realm="asterisk", nonce="{sip.token()}"'))
         return message
 
     async def run(self):

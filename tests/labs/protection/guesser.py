@@ -3,10 +3,12 @@
 import asyncio
 import dataclasses
 
-import sip
-from guess_forms import Writer, escaped
-from host import unless_dropped
-from wire import Line, send_raw
+from labs.harness import sip
+from labs.protection.datagrams import send_raw
+from labs.protection.guess_writer import Writer, escaped
+from labs.protection.line import Line
+from labs.protection.phone import Phone
+from labs.protection.waiting import unless_dropped
 
 # Seconds until a request counts as unanswered, unless the kernel explains the silence.
 UNANSWERED = 4
@@ -71,7 +73,7 @@ class Guesser:
 
     async def ask(self, line, messages):
         """Sends requests at once; returns the answers that came."""
-        answers = []
+        answers: list[sip.Received] = []
 
         async def work():
             while not line.answers.empty():
@@ -80,7 +82,7 @@ class Guesser:
             while len(answers) < len(messages):
                 answers.append(await line.answers.get())
 
-        await unless_dropped(self.drops, line, work(), UNANSWERED)
+        await unless_dropped(lambda: self.drops(*line.source), work(), UNANSWERED)
         return answers
 
     async def register(self):
@@ -91,16 +93,13 @@ class Guesser:
         if where == "new" or not self.own_line:
             self.own_line = self.open("tcp" if where == "tcp" else "udp")
         line = self.current() if where == "same" else self.own_line
-
-        def respell(message):
-            spelling = {"hosts": f"{self.account}@h{number}.example.net",
-                        "escapes": f"{escaped(self.account, number)}@{self.system}"}.get(self.form["own-spelling"])
-            for name in ("From", "To") if spelling else ():
-                message.headers[name] = message.headers[name].replace(f"{self.account}@{self.system}", spelling)
-
+        spellings = {
+            "hosts": f"{self.account}@h{number}.example.net",
+            "escapes": f"{escaped(self.account, number)}@{self.system}",
+        }
+        phone = Phone(self.account, line, spelling=spellings.get(self.form["own-spelling"], ""))
         self.phone = self.phone or (line.transport, line.source[1])
-        work = line.register(self.account, UNANSWERED, change=respell)
-        return await unless_dropped(self.drops, line, work, UNANSWERED) == 200
+        return await unless_dropped(lambda: self.drops(*line.source), phone.register(UNANSWERED), UNANSWERED) == 200
 
     def answer_unasked(self):
         """Answers a request that the server never sent."""
@@ -116,8 +115,10 @@ class Guesser:
         how = self.form["nonce"]
         if how == "from-tcp":
             line = self.open("tcp")
+        elif how == "from-other-address":
+            line = self.open("udp", address=self.other_address)
         else:
-            line = self.open("udp", address=self.other_address) if how == "from-other-address" else self.current()
+            line = self.current()
         response = await self.ask(line, [self.writer.encode(self.writer.request(line, user, self.sent))])
         if challenge := response and response[0].challenge():
             self.realm_is_host = challenge.realm == self.writer.host(self.system, self.sent)
@@ -143,8 +144,8 @@ class Guesser:
         message.headers["CSeq"] = guess.headers["CSeq"].split()[0] + " REGISTER"
         if self.realm_is_host:
             challenge = dataclasses.replace(challenge, realm=self.system)
-        parameters = sip.digest(message, self.account, sip.password_of(self.account), challenge)
-        message.more.append(("Authorization", sip.credentials(parameters)))
+        challenge = dataclasses.replace(challenge, header="Authorization")
+        sip.sign(message, self.account, sip.password_of(self.account), challenge)
         return bytes(message)
 
     async def guess(self, users, password=None, is_heard=True):

@@ -1,13 +1,13 @@
 """What an honest office may have and do."""
 
-from forms import Choice
+from labs.protection.forms import Choice, Form
 
 
-def has_dead_lines(form: dict) -> bool:
+def has_dead_lines(form: Form) -> bool:
     return form["dead"] != "0"
 
 
-def has_outside_guesser(form: dict) -> bool:
+def has_outside_guesser(form: Form) -> bool:
     """Whether a guesser sends from ports that no phone uses."""
     return form["guesser"] in ("one-port", "new-ports")
 
@@ -28,8 +28,9 @@ CHOICES = {
     "lamps": Choice(0.2, "none 403 401 603"),
     "refused-calls": Choice(0.25, "none 403 403 503 603"),
     "changed": Choice(0.2, "none one some some all"),
-    "outage": Choice(0.15, "none refuses refuses errors silent ignores-passwords",
-                     lambda form: form["changed"] == "none"),
+    "outage": Choice(
+        0.15, "none refuses refuses errors silent ignores-passwords", lambda form: form["changed"] == "none"
+    ),
     "address": Choice(0.12, "same new"),
     "guesser": Choice(0.4, "none one-port one-port new-ports new-ports new-ports phones-port"),
     "guesser-transport": Choice(0.4, "udp tcp", has_outside_guesser),
@@ -40,16 +41,26 @@ CHOICES = {
 }
 NOWHERE = (
     # A connection leads to one system.
-    "dead-port=phones dead-at=second transport=tcp", "dead-port=phones dead-at=second transport=mixed",
+    "dead-port=phones dead-at=second transport=tcp",
+    "dead-port=phones dead-at=second transport=mixed",
     # TCP itself would stay silent for minutes afterwards.
-    "outage=silent transport=tcp", "outage=silent transport=mixed",
+    "outage=silent transport=tcp",
+    "outage=silent transport=mixed",
     # Nothing is promised to the phones that would be left to judge.
-    "guesser=phones-port ports=own", "guesser=phones-port changed=all", "changed=all phones=500",
+    "guesser=phones-port ports=own",
+    "guesser=phones-port changed=all",
+    "changed=all phones=500",
 )
 USELESS = {
-    "asterisk": (*NOWHERE, "refusal=403", "lamps=403", "lamps=401", "outage=ignores-passwords",
-                 # It would have no connections left for other offices.
-                 "phones=500 ports=own transport=tcp"),
+    "asterisk": (
+        *NOWHERE,
+        "refusal=403",
+        "lamps=403",
+        "lamps=401",
+        "outage=ignores-passwords",
+        # It would have no connections left for other offices.
+        "phones=500 ports=own transport=tcp",
+    ),
     "kamailio": NOWHERE,
 }
 # Each takes a minute or more.
