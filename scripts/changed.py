@@ -4,7 +4,7 @@
     scripts/changed.py [BASE]
 
 Prints a line for each thing to do: `format FILE`, `scripts`, `console FILE`, `package NAME`, `target NAME`
-for a test binary that needs root, and `module NAME::` for a module of tests/it.
+for a test binary that needs root, `module NAME::` for a module of tests/it, and `labs FOLDER`.
 The default base is the upstream branch, or HEAD without one. Uncommitted and new files always count.
 """
 
@@ -16,7 +16,10 @@ from pathlib import Path
 # Files that the build of every package reads.
 OF_ALL = ("Cargo.toml", "Cargo.lock", "rust-toolchain.toml")
 # What the linters and the tests of the scripts read, beside Python and shell.
-SCRIPTS = ("Makefile", "CHANGELOG.md", "ruff.toml", ".ci/", "packaging/", "scripts/", "tests/bench/", "docs/internals/performance/")
+SCRIPTS = (
+    "Makefile", "CHANGELOG.md", "ruff.toml", "pytest.ini", ".ci/", ".config/", "packaging/", "scripts/", "tests/bench/",
+    "docs/internals/performance/",
+)
 
 
 def output_of(*command: str) -> str:
@@ -60,12 +63,11 @@ def tests_of(file: str, folders: dict[str, str]) -> list[str]:
         return [f"console {file}", "module browser::"]
     if file.startswith("tests/guest/"):
         return ["module servers::"]
-    if file.startswith("tests/protection/") or file == "docs/hep.md":
-        return ["module real_systems::"]
-    if file.startswith("tests/calls/"):
-        return ["module calls::"]
-    if file.startswith("tests/ceph/"):
-        return ["module ceph::"]
+    if file == "docs/hep.md":
+        return ["labs tests/labs/protection"]
+    if file.startswith("tests/labs/"):
+        folder = Path(*parts[:3])
+        return [f"labs {folder}"] if folder.is_dir() else []
     if file.startswith("tests/it/"):
         return [f"module {Path(parts[2]).stem}::"]
     if file.startswith(("src/engines/tests/conformance/", "src/engines/tests/stores/")):

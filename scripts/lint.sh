@@ -7,6 +7,7 @@ files() { find . \( -name target -o -name node_modules -o -name .git \) -prune -
 
 status=0
 target/tools/ruff/bin/ruff check --quiet || status=1
+target/tools/ruff/bin/ruff format --check --quiet tests/labs || status=1
 files -name '*.py' -not -path '*/tests/*' |
     xargs -0 target/tools/mypy/bin/mypy --strict --no-error-summary --cache-dir target/lint/mypy || status=1
 files -name '*.sh' -o -path ./.ci/run -o -path './packaging/debian/p*' ! -name '*.control' \

@@ -35,7 +35,7 @@ fi
 # The files as they are below /usr, for the package and the tarball alike.
 fill_stage() {
     local countries=target/share/palisade/countries.mmdb doc=$stage/share/doc/palisade
-    [ -e "$countries" ] || { echo "$countries is missing; \`make setup\` fetches it" >&2; exit 1; }
+    [ -e "$countries" ] || { echo "$countries is missing; \`scripts/setup.sh build\` fetches it" >&2; exit 1; }
     install -D -s "$binary" "$stage"/bin/palisade
     install -D -m 644 -t "$stage"/share/palisade "$countries"
     install -D -m 644 -t "$stage"/share/palisade/examples packaging/examples/*

@@ -1,17 +1,21 @@
 #!/usr/bin/env bash
 # Installs what is missing on a Debian or Ubuntu machine, says what, and asks for root only when it needs it.
-#   scripts/setup.sh build       what `make demo` needs
-#   scripts/setup.sh demo        what the demo needs beside that for its virtual servers
-#   scripts/setup.sh compile     what scripts/test.sh needs to start its build
-#   scripts/setup.sh test        that, and what `make test` needs
-#   scripts/setup.sh test-hosts  that, and what `make test-hosts` needs
-#   scripts/setup.sh hosting     what `make test-hosting` needs beside that
-#   scripts/setup.sh machines    what its rows with virtual machines need
-#   scripts/setup.sh restic      what `make test-repositories` needs beside that
-#   scripts/setup.sh routing     what `make test-networks` and `make test-failover` need beside that
-#   scripts/setup.sh check       what `make check` needs
-#   scripts/setup.sh client      a client for Python, generated from the OpenAPI document, for `make test-month`
-#   scripts/setup.sh package     what `make deb` needs beside the program
+#   scripts/setup.sh compile        what the console and the program need to compile
+#   scripts/setup.sh build          that, and what the program needs to run
+#   scripts/setup.sh demo           that, and what the demo needs for its virtual servers
+#   scripts/setup.sh test-programs  what scripts/nextest.sh needs
+#   scripts/setup.sh pytest         what scripts/lab.sh needs
+#   scripts/setup.sh check          what `make check` needs
+#   scripts/setup.sh test           what `make test` needs
+#   scripts/setup.sh test-hosts     that, and what `make test-hosts` and most labs need
+#   scripts/setup.sh package        what `make deb` needs beside the program
+# Suites and labs ask for these beside test-hosts:
+#   scripts/setup.sh hosting        btrfs-progs of Debian 13
+#   scripts/setup.sh machines       QEMU 10, and the images of virtual machines
+#   scripts/setup.sh kvm            QEMU 10, and the tools that make an emulated host
+#   scripts/setup.sh restic         rclone, and restic of Debian 13
+#   scripts/setup.sh routing        a BGP daemon
+#   scripts/setup.sh client         a client for Python, generated from the OpenAPI document
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -72,10 +76,36 @@ need_python_tool() {
     "$venv/bin/pip" install --quiet --disable-pip-version-check "$name==$version"
 }
 
+# scripts/lab.sh compares the same two files.
+need_pytest() {
+    local venv=target/tools/pytest
+    cmp --quiet scripts/pytest.txt $venv/installed.txt && return
+    need_packages python3-venv
+    say "installing with pip into $venv: $(xargs <scripts/pytest.txt)"
+    python3 -m venv $venv
+    $venv/bin/pip install --quiet --disable-pip-version-check --requirement scripts/pytest.txt
+    cp scripts/pytest.txt $venv/installed.txt
+}
+
+need_nextest() {
+    local needed found
+    needed=$(sed -n 's/^nextest-version = "\(.*\)"/\1/p' .config/nextest.toml)
+    found=$(cargo nextest --version 2>/dev/null | sed -n '1s/^cargo-nextest \([0-9.]*\).*/\1/p') || true
+    printf '%s\n' "$needed" "${found:-0}" | sort --check=quiet --version-sort && return
+    say "compiling cargo-nextest $needed into Cargo's home; https://nexte.st has a ready program, which saves these minutes"
+    cargo install --locked --quiet cargo-nextest --version "$needed"
+}
+
 # Python sums up the steps of scripts/test.sh, and procps ends them.
 need_compilers() {
     need_packages "${compilers[@]}" python3 procps
     need_modules api/console
+}
+
+need_build() {
+    need_packages "${compilers[@]}" python3 nftables iproute2 util-linux
+    need_modules api/console
+    need_countries
 }
 
 need_linters() {
@@ -188,7 +218,22 @@ need_first_stage() {
     need_modules tests/console
     need_python_tool aiosmtpd 1.4.6
     need_linters
+    need_pytest
+    need_nextest
     wait $guest
+}
+
+# QEMU's packages must have one version. apt usually replaces a qemu-utils from the backports, but not one
+# that is held, or that another package needs.
+explain_newer_qemu_utils() {
+    local installed offered
+    installed=$(dpkg-query --show --showformat='${Version}' qemu-utils 2>/dev/null) || return 0
+    offered=$(LC_ALL=C apt-cache policy qemu-system-x86 | sed -n 's/^ *Candidate: \([0-9]\)/\1/p')
+    [ -n "$offered" ] && dpkg --compare-versions "$installed" gt "$offered" || return 0
+    say "qemu-utils $installed does not fit qemu-system-x86 $offered. Run one of these as root, and try again:"
+    say "    apt-get install --allow-downgrades --allow-change-held-packages qemu-utils=$offered"
+    say "    apt-get install qemu-system-x86=$installed qemu-system-common=$installed qemu-system-data=$installed qemu-block-extra=$installed"
+    say "The second needs the source of your qemu-utils in apt's lists."
 }
 
 need_second_stage() {
@@ -200,7 +245,7 @@ need_second_stage() {
         # The other engines and stores.
         zfs-fuse qemu-system-x86 qemu-utils ovmf ceph-mon ceph-osd ceph-common qemu-block-extra
     )
-    need_packages "${packages[@]}"
+    need_packages "${packages[@]}" || { explain_newer_qemu_utils; exit 1; }
     need_guest_kernel
     need_guest_agent
     need_python_tool sipvicious 0.3.8 sipvicious_svcrack
@@ -213,16 +258,22 @@ need_node
 if [ -z "${PALISADE_SETTING_UP:-}" ]; then PALISADE_SETTING_UP=1 exec flock --close scripts/setup.sh scripts/setup.sh "$@"; fi
 case "${1:-build}" in
 build)
-    need_packages "${compilers[@]}" nftables iproute2 util-linux
-    need_modules api/console
-    need_countries
+    need_build
     ;;
 demo)
+    need_build
     # As root the demo has virtual servers; without these it says what is missing, and goes on.
     [ "$(id -u)" -ne 0 ] || need_packages lxc busybox-static btrfs-progs || true
     ;;
 compile)
     need_compilers
+    ;;
+test-programs)
+    need_compilers
+    need_nextest
+    ;;
+pytest)
+    need_pytest
     ;;
 test)
     need_first_stage
@@ -263,7 +314,7 @@ package)
     need_packages dpkg-dev xz-utils
     ;;
 *)
-    say "unknown: $1 (build, demo, compile, test, test-hosts, hosting, machines, kvm, restic, routing, check, client or package)"
+    say "'$1' is unknown; the head of scripts/setup.sh lists the parts"
     exit 2
     ;;
 esac

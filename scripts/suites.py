@@ -5,7 +5,7 @@ import re
 import subprocess
 import sys
 import tomllib
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 
@@ -22,15 +22,15 @@ class Suite:
     name: str
     command: str
     inputs: list[list[str]]
+    builds: list[str] = field(default_factory=list)
     alone: bool = False
     soak: bool = False
     prose: bool = False
 
-    def rules(self) -> list[tuple[str, str]]:
-        """The prerequisites and the recipe of each target of the Makefile that the command names."""
-        makefile = Path("Makefile").read_text()
-        targets = re.findall(r"\bmake ([\w-]+)", self.command)
-        return [rule for target in targets for rule in re.findall(rf"^{target}:(.*)\n((?:\t.*\n)*)", makefile, re.MULTILINE)]
+    @property
+    def runs_the_program(self) -> bool:
+        """Whether it tests the release build."""
+        return bool({"build", "deb", "release"} & set(self.builds))
 
     def files(self) -> list[str]:
         found = set()
@@ -43,7 +43,7 @@ class Suite:
         return sorted(found)
 
     def hash(self) -> str:
-        whole = hashlib.sha256(repr((self.command, self.rules())).encode())
+        whole = hashlib.sha256(repr((self.command, self.builds)).encode())
         for file in map(Path, self.files()):
             if file.is_file():
                 whole.update(hash_of(file, self.prose, file.stat().st_ctime_ns))
@@ -67,10 +67,4 @@ def read_suites() -> dict[str, Suite]:
             for name, row in table["suites"].items()
         }
     except (ValueError, TypeError, KeyError) as error:
-        sys.exit(f"{TABLE}: {error}; a suite reads like `kills = {{ command = 'make kills', inputs = ['program'] }}`")
-
-
-def prerequisites(suites: list[Suite]) -> list[str]:
-    """The targets that make builds and installs for these suites."""
-    named = " ".join(before for suite in suites for before, _ in suite.rules())
-    return sorted(set(named.replace("$(BUILD)", "build").split()))
+        sys.exit(f"{TABLE}: {error}; a suite reads like `plugs = {{ command = 'scripts/lab.sh -k plugs', inputs = ['program'] }}`")

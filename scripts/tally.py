@@ -1,33 +1,33 @@
 #!/usr/bin/env python3
-"""Sums up the output of test runners for scripts/test.sh.
+"""Sums up the output of nextest, pytest, vitest and Playwright for scripts/test.sh.
 
     scripts/tally.py LOG... [--may-not-run LIST]
 
-It prints the costliest steps and tests, those that failed or did not run, and last `N passed, N failed, N not run`.
+It prints the steps, the tests that failed or did not run, and last `N passed, N failed, N not run`.
 With a list, a test that did not run is a failure unless the list names it.
 """
 
 import argparse
 import re
 import sys
+from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
 
-COSTLIEST = 20
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-COST = re.compile(r"cost: ([0-9.]+) processor seconds in \d+ s: (.*)")
-# Cargo: `test result: ok. 3 passed; 0 failed`; vitest: `Tests  39 passed`; Playwright's reporter
-# and checks: `29 passed, 0 failed`.
-TOTALS = re.compile(r"test result:|check .* \.\.\. |\d+ passed, \d+ failed| +Tests +")
-COUNT = re.compile(r"(\d+) (passed|failed|ignored|skipped|todo)")
-STARTED = re.compile(r"running \d+ tests?$")
-# What another test prints can come before the name, and between the name and the outcome.
-NAME = re.compile(r"test (\S+|\S+ - .*?\(line \d+\))(?: - [a-z ]+)? \.\.\. ")
-OUTCOME = re.compile(r"ok(?!  )|FAILED|ignored")
-FAILED_IN_BROWSER = re.compile(r"FAIL (.*) \([0-9.]+ s\)$")
+# What nextest calls skipped belongs to another stage or suite.
+NEXTEST_TOTALS = re.compile(r" *Summary \[.*\] [\d/]+ tests? run: (.*?)(, \d+ skipped)?$")
+PYTEST_TOTALS = re.compile(r"(?:=+ )?(\d+ [a-z].*) in [\d.]+s\b")
+# The checks of scripts/test.sh, Playwright's reporter, and vitest.
+OTHER_TOTALS = re.compile(r"(?:check .* \.\.\. | *)(\d+ passed, \d+ failed)$| +Tests +(.*)")
+COUNT = re.compile(r"(\d+) (passed|failed|exec failed|timed out|error|skipped|xfailed|todo)")
+OUTCOMES = {"passed": "passed", "failed": "failed", "exec failed": "failed", "timed out": "failed", "error": "failed"}
+FAILED_IN_NEXTEST = re.compile(r" *(?:FAIL|XFAIL|TIMEOUT|ABORT|SIG[A-Z]+|FAIL \+ LEAK) \[.*?\] (?:\(.*?\) )?\S+ (\S+)$")
+FAILED_IN_PYTEST = re.compile(r"(?:FAILED|ERROR) (\S+\.py\b.*)|SUBFAILED(.*)")
+FAILED_IN_BROWSER = re.compile(r" *FAIL (.*) \([0-9.]+ s\)$")
 NOT_RUN = re.compile(r"NOT RUN (.+?): (.*)")
 PANIC = re.compile(r"thread '(.+?)'.* panicked at (\S+)$")
-AFTER_PANIC = re.compile(r"$|note: run with|stack backtrace:|test |failures:")
+AFTER_PANIC = re.compile(r" *($|note: run with|stack backtrace:)")
 LONGEST_REASON = 1500
 STEP = re.compile(r"== .*: (done in|FAILED after) \d+ s$")
 
@@ -36,57 +36,62 @@ STEP = re.compile(r"== .*: (done in|FAILED after) \d+ s$")
 class Tally:
     """The results that were read from the logs."""
 
-    counts: dict[str, int] = field(default_factory=lambda: {"passed": 0, "failed": 0, "ignored": 0})
+    counts: Counter[str] = field(default_factory=Counter)
     steps: list[str] = field(default_factory=list)
-    seconds: list[tuple[float, str]] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
     # The location and the message of each thread's first panic.
     panics: dict[str, str] = field(default_factory=dict)
-    # Tests that returned early, which the harness counts as passed, with their reasons.
+    # Rust tests that returned early, which nextest counts as passed, with their reasons.
     returned: dict[str, set[str]] = field(default_factory=dict)
-    ignored: list[str] = field(default_factory=list)
 
     def read(self, log: str) -> None:
-        name = None
-        panic = None
-        for line in COLOUR.sub("", log).split("\n"):
-            if found := PANIC.search(line):
-                panic = None if found[1] in self.panics else found[1]
-                self.panics.setdefault(found[1], found[2])
-            elif panic and not AFTER_PANIC.match(line):
-                self.panics[panic] = f"{self.panics[panic]} {line.strip()}"[:LONGEST_REASON]
-            else:
-                panic = None
+        lines = COLOUR.sub("", log).split("\n")
+        self.read_panics(lines)
+        for line in lines:
             if found := NOT_RUN.search(line):
                 self.returned.setdefault(found[1], set()).add(found[2])
-            if found := NAME.search(line):
-                name = found[1]
-                line = line[found.end() :]
-            if STARTED.match(line):
-                name = None
-            elif found := COST.match(line):
-                self.seconds.append((float(found[1]), found[2]))
-            elif TOTALS.match(line):
-                for number, outcome in COUNT.findall(line):
-                    self.counts[outcome if outcome in self.counts else "ignored"] += int(number)
-            elif line.startswith(" FAIL  "):
-                self.failed.append(f"in the console: {line.removeprefix(' FAIL  ')}")
+            elif found := NEXTEST_TOTALS.match(line):
+                self.count(found[1])
+            elif PYTEST_TOTALS.match(line) or OTHER_TOTALS.match(line):
+                self.count(line)
             elif STEP.match(line):
                 self.steps.append(line)
-            elif name and (found := OUTCOME.match(line)):
-                if found[0] == "FAILED":
-                    self.failed.append(name)
-                elif found[0] == "ignored":
-                    self.ignored.append(f"{name}: {line}")
-                name = None
-            elif found := FAILED_IN_BROWSER.match(line):
-                self.failed.append(f"in the browser: {found[1]}")
+            elif (name := failed_test(line)) and name not in self.failed:
+                self.failed.append(name)
 
-    def not_run(self) -> tuple[list[str], list[str]]:
-        """`NAME: REASON` of the tests that returned early, and of those that were never started."""
-        returned = [f"{name}: {'; '.join(sorted(why))}" for name, why in self.returned.items() if name not in self.failed]
-        unnamed = self.counts["ignored"] - len(self.ignored)
-        return returned, self.ignored + ["a test without a name here: skipped, see the output above"] * unnamed
+    def count(self, totals: str) -> None:
+        for number, outcome in COUNT.findall(totals):
+            self.counts[OUTCOMES.get(outcome, "skipped")] += int(number)
+
+    def read_panics(self, lines: list[str]) -> None:
+        thread = None
+        for line in lines:
+            if found := PANIC.search(line):
+                thread = None if found[1] in self.panics else found[1]
+                self.panics.setdefault(found[1], found[2])
+            elif thread and not AFTER_PANIC.match(line):
+                self.panics[thread] = f"{self.panics[thread]} {line.strip()}"[:LONGEST_REASON]
+            else:
+                thread = None
+
+    def returned_early(self) -> list[str]:
+        return [f"{name}: {'; '.join(sorted(why))}" for name, why in self.returned.items() if name not in self.failed]
+
+    def not_run(self) -> list[str]:
+        """Each as `NAME: REASON`."""
+        return sorted(self.returned_early() + ["a test without a name here: skipped, see the output above"] * self.counts["skipped"])
+
+
+def failed_test(line: str) -> str | None:
+    if found := FAILED_IN_NEXTEST.match(line):
+        return found[1]
+    if found := FAILED_IN_PYTEST.match(line):
+        return (found[1] or found[2]).strip()[:LONGEST_REASON]
+    if line.startswith(" FAIL  "):
+        return f"in the console: {line.removeprefix(' FAIL  ')}"
+    if found := FAILED_IN_BROWSER.match(line):
+        return f"in the browser: {found[1]}"
+    return None
 
 
 def section(title: str, lines: list[str]) -> None:
@@ -96,19 +101,15 @@ def section(title: str, lines: list[str]) -> None:
 
 def summarise(tally: Tally, may_not_run: Path | None) -> bool:
     """Prints the summary, and returns whether the run is a success."""
-    returned, ignored = tally.not_run()
-    not_run = sorted(returned + ignored)
+    not_run = tally.not_run()
     refused = []
     if may_not_run:
         listed = may_not_run.read_text().splitlines()
         refused = [test for test in not_run if test not in listed]
-    passed = tally.counts["passed"] - len(returned)
+    passed = tally.counts["passed"] - len(tally.returned_early())
     # A step can fail without a failed test, for example if its tests do not compile.
     failed = tally.counts["failed"] or sum("FAILED after" in step for step in tally.steps)
 
-    costliest = sorted(tally.seconds, reverse=True)[:COSTLIEST]
-    total = sum(seconds for seconds, _ in tally.seconds)
-    section(f"The largest parts of {total:,.0f} processor seconds:", [f"{seconds:6.1f}  {name}" for seconds, name in costliest])
     section("The steps:", [step.removeprefix("== ") for step in tally.steps])
     section("NOT RUN, so not counted as passed:", [test for test in not_run if test not in refused])
     section(f"NOT RUN, which is a failure, since {may_not_run} does not list them:", refused)

@@ -3,12 +3,12 @@
 #   scripts/test.sh                  the first stage of CI, with its set-up
 #   scripts/test.sh hosts            the second stage
 #   scripts/test.sh changed [BASE]   the tests of what has changed, and only their build
-#   scripts/test.sh named WORD...    the same build, and the tests with one of these words in their name
+#   scripts/test.sh named WORD...    the whole build, and the Rust tests with one of these words in their name
 # With a list in PALISADE_MAY_NOT_RUN, the run fails on any other test that did not run.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-scripts/setup.sh compile || exit
+scripts/setup.sh test-programs || exit
 
 end_descendants() {
     local child
@@ -33,12 +33,10 @@ TMPDIR=$(mktemp -d -t tests-XXXXXX) && chmod 1777 "$TMPDIR" || exit 1
 trap clean_up EXIT
 export TMPDIR PALISADE_NOT_RUN=$TMPDIR/not-run PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1
 # Property tests draw the same cases each time; without this variable they look for new ones.
-export PROPTEST_RNG_SEED=20
+export PROPTEST_RNG_SEED=20 PYTHONDONTWRITEBYTECODE=1
 install -m 666 /dev/null "$PALISADE_NOT_RUN"
 log=$TMPDIR/steps.log
-cargo_test=(scripts/cargo.sh test --locked --no-fail-fast)
 in_console=(env --chdir api/console)
-stage=''
 
 # Runs one step and keeps its output for the sum.
 step() {
@@ -57,51 +55,66 @@ counted() {
     if "$@"; then echo "check $name ... 1 passed, 0 failed"; else echo "check $name ... 0 passed, 1 failed"; return 1; fi
 }
 
-# measured NAME PROGRAM...: in a stage, notes what it costs.
-measured() { if [ -n "$stage" ]; then scripts/runner.py step "$stage" "$@"; else "${@:2}"; fi; }
+check() { step "$1" counted "$@"; }
 
-check() { step "$1" counted "$1" measured "$@"; }
+# Starts steps in the background. Their output waits until `join` shows it.
+beside() {
+    : >"$TMPDIR/beside.out"
+    log=$TMPDIR/beside.log "$@" >>"$TMPDIR/beside.out" 2>&1 &
+    beside_pid=$!
+}
 
-set_up() { TMPDIR=${TMPDIR%/*} step "set-up for $1" measured "set-up for $1" scripts/setup.sh "$1" || exit; }
+join() {
+    tail --follow --pid="$beside_pid" --lines=+1 "$TMPDIR/beside.out"
+    wait "$beside_pid"
+}
+
+set_up() { TMPDIR=${TMPDIR%/*} step "set-up for $1" scripts/setup.sh "$1" || exit; }
 
 check_scripts() {
     check 'lint of scripts' scripts/lint.sh
-    check 'tests of the scripts' python3 -B -m unittest discover --start-directory tests/scripts
+    step 'tests of the scripts' target/tools/pytest/bin/pytest --quiet tests/scripts
 }
 
-build_console() { check 'console build' make --silent --old-file=setup console; }
+build_console() { check 'console build' make --silent api/console/dist/index.html; }
 
-# compile [WRAPPER...]
-compile() { check 'clippy and build' "$@" scripts/runner.py build; }
+compile() { check 'clippy and build' nice -n 10 scripts/nextest.sh build; }
 
-build() {
-    set_up test-hosts
-    # The first stage bears the cost of these.
-    stage='' build_console
-    stage='' compile
-}
+build() { set_up test-hosts && build_console && compile; }
 
-# Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
-run_tests() { step "$1" env RUST_TEST_THREADS=3 "${cargo_test[@]}" "${@:2}"; }
+# Runs the labs that are marked `ci`. Bash makes a command in the background ignore two signals, which labs send.
+run_labs() { env --default-signal=INT,QUIT scripts/lab.sh -m ci --palisade=target/debug/palisade --durations=5 "$@"; }
+
+# pytest exits with 5 if it has found no test.
+run_labs_if_any() { run_labs "$@" || [ $? -eq 5 ]; }
 
 first_stage() {
     build_console
     # The set-up waits for the network, and the checks use one core: the compiler gets what they leave.
-    log=$TMPDIR/build.log compile nice -n 10 >"$TMPDIR/built" &
-    local compiler=$!
+    beside compile
     set_up test
     check 'formatting' cargo fmt --check
     check_scripts
     check 'advisories' python3 tests/advisories/check.py
-    check 'console: format, lint and types' "${in_console[@]}" npm run --silent check
-    step 'console unit tests' measured 'console unit tests' "${in_console[@]}" npm test --silent -- --reporter=default
-    tail --follow --pid="$compiler" --lines=+1 "$TMPDIR/built"
-    wait "$compiler" || return
-    check 'budget' sh -c 'scripts/runner.py rows && scripts/costs.py check'
-    step 'unit tests, simulated clusters and the first tests on real hosts' scripts/runner.py stage 1
+    step 'console unit tests' "${in_console[@]}" npm test --silent -- --reporter=default
+    join || return
+    step 'unit tests, simulated clusters and the first tests on real hosts' scripts/nextest.sh group first-stage
 }
 
-second_stage() { build && step 'the other tests on real hosts' scripts/runner.py stage 2; }
+second_stage() {
+    # The console's linters need the modules of the first stage, and run while the rest is fetched.
+    set_up test
+    beside check 'console: format, lint and types' "${in_console[@]}" npm run --silent check
+    set_up test-hosts
+    join
+    build_console && compile || return
+    beside step 'labs' run_labs
+    step 'the other tests on real hosts' scripts/nextest.sh group second-stage
+    join
+}
+
+# Builds only what these tests need.
+run_tests() { step "$1" scripts/cargo.sh nextest run --locked --status-level slow --no-tests warn "${@:2}"; }
 
 # Few of the tests of `engines` are quick: the others start containers and machines.
 test_packages() {
@@ -113,41 +126,36 @@ test_packages() {
 
 changed() {
     local selected kind value
-    local -a format=() console=() package=() target=() module=() scripts=()
+    local -a format=() console=() package=() filters=() labs=() scripts=()
     selected=$(scripts/changed.py "$@") || exit
     while read -r kind value; do
         case $kind in
         format) format+=("$value") ;;
         console) console+=("$value") ;;
         package) package+=("$value") ;;
-        target) target+=(--test "$value") ;;
-        module) module+=("$value") ;;
+        target) filters+=(--filterset "binary($value)") ;;
+        module) filters+=(--filterset "binary(hosts) & test(/^$value/)") ;;
+        labs) labs+=("$value") ;;
         scripts) scripts=(yes) ;;
         esac
     done <<<"$selected"
     run_tests 'rules for files, words, links and imports' -p rules --test rules
     [ ${#format[@]} -eq 0 ] || check 'formatting' rustfmt --check --edition 2024 "${format[@]}"
-    [ ${#scripts[@]} -eq 0 ] || { scripts/setup.sh check || exit; check_scripts; }
+    [ ${#scripts[@]} -eq 0 ] || { scripts/setup.sh check && scripts/setup.sh pytest || exit; check_scripts; }
     [ ${#console[@]} -eq 0 ] || check 'console' "${in_console[@]}" npm run --silent quick -- "${console[@]}"
     # The program holds the console, though none of its unit tests needs the newest one.
     [[ " ${package[*]} " != *' '@(palisade|console)' '* ]] || [ -e api/console/dist/index.html ] || build_console
     test_packages "${package[@]}"
-    [ $((${#target[@]} + ${#module[@]})) -ne 0 ] && build || return
-    [ ${#target[@]} -eq 0 ] || run_tests 'tests of the engines' --workspace "${target[@]}"
-    [ ${#module[@]} -eq 0 ] || step "integration tests of ${module[*]%::}" scripts/runner.py named "${module[@]}"
+    [ $((${#filters[@]} + ${#labs[@]})) -ne 0 ] && build || return
+    [ ${#filters[@]} -eq 0 ] || step 'tests on real hosts' scripts/nextest.sh run --no-tests warn "${filters[@]}"
+    [ ${#labs[@]} -eq 0 ] || step 'labs' run_labs_if_any "${labs[@]}"
 }
 
-named() {
-    build || return
-    # Beside `--tests`, Cargo ignores `--test NAME`.
-    run_tests "unit tests named $*" --workspace --tests -- "$@"
-    run_tests "integration tests named $*" --workspace --test hosts --test stores -- "$@"
-    grep -q '^running [1-9]' "$log" || step "no test has '$*' in its name" false
-}
+named() { build && step "tests named $*" scripts/nextest.sh run "$@"; }
 
 case "${1:-first}" in
-first) stage=1 first_stage ;;
-hosts) stage=2 second_stage ;;
+first) first_stage ;;
+hosts) second_stage ;;
 changed) changed "${@:2}" ;;
 named) named "${@:2}" ;;
 *)

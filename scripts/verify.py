@@ -10,7 +10,6 @@ import fcntl
 import hashlib
 import json
 import os
-import re
 import subprocess
 import sys
 import tempfile
@@ -20,7 +19,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from jobs import Ended, Job, Pool
-from suites import Suite, prerequisites, read_suites
+from suites import Suite, read_suites
 from tally import Tally
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -40,8 +39,9 @@ INCOMPLETE = "INCOMPLETE"
 UNFINISHED = "unfinished"
 # How much of its log a suite shows when it fails.
 LAST_LINES = 20
-# These describe the machine. Other variables of the tests could make a suite smaller.
-KEPT_VARIABLES = ("PALISADE_CAPTURES", "PALISADE_PATIENCE", "HOME", "PATH")
+OPTIONS = ("MAKE", "MFLAGS", "GNUMAKE", "NEXTEST_", "PALISADE_", "PYTEST_")
+# These describe the machine, and make no suite smaller.
+KEPT_VARIABLES = ("PALISADE_CAPTURES", "PALISADE_PATIENCE")
 
 
 @dataclass
@@ -94,15 +94,10 @@ def failed_soaks(suites: list[Suite], runs: list[Run]) -> list[str]:
 
 
 def left_out(log: str, may_not_run: list[str]) -> list[str]:
-    """The tests that did not run although the suite's command succeeded, as Cargo does when it
-    skips them.
-    """
+    """The tests that did not run although the suite's command succeeded."""
     tally = Tally()
     tally.read(log)
-    returned, _ = tally.not_run()
-    if "test result:" in log and not tally.counts["passed"]:
-        returned.append("all tests: none has the name that the command asks for")
-    return [test for test in returned if test not in may_not_run]
+    return [test for test in tally.not_run() if test not in may_not_run]
 
 
 def duration(seconds: int) -> str:
@@ -126,14 +121,9 @@ def table(suites: list[Suite], runs: list[Run]) -> str:
     return "\n".join([*lines, "", f"{passed} of {len(suites)} suites of `make {target}` have passed with today's inputs."])
 
 
-def environment(inherited: dict[str, str], makefile: str) -> dict[str, str]:
-    """Without make's options and variables: with ROWS=btrfs-6.2 or -i, a part would pass for the whole."""
-    options = set(re.findall(r"\$\(([A-Z_]+)\)", makefile))
-    return {
-        name: value
-        for name, value in inherited.items()
-        if name in KEPT_VARIABLES or not (name in options or name.startswith(("MAKE", "MFLAGS", "GNUMAKE", "PALISADE_")))
-    }
+def environment(inherited: dict[str, str]) -> dict[str, str]:
+    """Without the options of make and of the tests: with one of them, a part could pass for the whole."""
+    return {name: value for name, value in inherited.items() if name in KEPT_VARIABLES or not name.startswith(OPTIONS)}
 
 
 def read_runs(file: Path) -> list[Run]:
@@ -165,17 +155,14 @@ def outcome_of(ended: Ended) -> str:
 
 
 def run_suites(suites: list[Suite], runs: list[Run], scratch: Path) -> bool:
-    """Builds the suites' prerequisites, runs the suites, and records the runs. Returns whether all
-    passed.
-    """
-    variables = environment(dict(os.environ), Path("Makefile").read_text())
+    """Builds what the suites need, runs them, and records the runs. Returns whether all passed."""
+    variables = environment(dict(os.environ))
     # The inputs are hashed before the build, since a later edit is not in the programs.
     inputs = {suite.name: suite.hash() for suite in suites}
-    builds = prerequisites(suites)
+    builds = sorted({target for suite in suites for target in suite.builds})
     if builds and subprocess.call(["make", "--no-print-directory", *builds], env=variables) != 0:
         return False
     checksum = f"{hashlib.sha256(PROGRAM.read_bytes()).hexdigest()}  {PROGRAM}\n" if PROGRAM.exists() else ""
-    built = f'make() {{ command make {" ".join(f"--old-file={build}" for build in builds)} "$@"; }}; '
     planned = {}
     jobs = []
     for suite in suites:
@@ -187,14 +174,16 @@ def run_suites(suites: list[Suite], runs: list[Run], scratch: Path) -> bool:
         # Some tests act as other users.
         not_run.chmod(0o666)
         suite_variables = {"PALISADE_NOT_RUN": str(not_run), "PALISADE_MAY_NOT_RUN": str(MAY_NOT_RUN), "NEXT_SEED": str(run.seed)}
-        command = ["bash", "-e", "-o", "pipefail", "-c", built + suite.command]
+        if suite.runs_the_program:
+            suite_variables["PALISADE_BINARY"] = str(PROGRAM.resolve())
+        command = ["bash", "-e", "-o", "pipefail", "-c", suite.command]
         jobs.append(Job(suite.name, command, run.log, variables | suite_variables, is_alone=suite.alone or suite.soak))
         planned[suite.name] = (suite, run)
 
     def begin(job: Job) -> None:
         suite, run = planned[job.name]
         run.began = datetime.now(UTC).strftime("%F %T.%f")
-        run.log.write_text(checksum if {"lab", "build", "release"} & set(prerequisites([suite])) else "")
+        run.log.write_text(checksum if suite.runs_the_program else "")
         # Saved before the start, in case this process is killed.
         runs.append(run)
         save(runs)
@@ -221,7 +210,7 @@ def run_locked(suites: list[Suite], is_soak: bool) -> bool:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            sys.exit("another `make verify` or `make soak` runs in this folder; `make verify-status` shows how far it is")
+            sys.exit("another `make verify` or `make soak` runs in this folder; `scripts/verify.py --status` shows how far it is")
         os.chmod(scratch, 0o755)
         runs = load()
         return run_suites((to_soak if is_soak else to_verify)(suites, runs), runs, Path(scratch))

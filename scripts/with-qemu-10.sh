@@ -5,7 +5,7 @@ set -euo pipefail
 
 bin=$(realpath "$(dirname "$0")/..")/target/tools/qemu-10/bin
 if ! "$bin/qemu-system-x86_64" --version 2>/dev/null | grep -q 'version 10\.'; then
-    echo "with-qemu-10: QEMU 10 is not in $bin; run scripts/setup.sh hosting" >&2
+    echo "with-qemu-10: QEMU 10 is not in $bin; run scripts/setup.sh machines" >&2
     exit 2
 fi
-PATH=$bin:$PATH exec "${@:?give a command, such as: cargo test --workspace --test conformance}"
+PATH=$bin:$PATH exec "${@:?give a command, such as: scripts/nextest.sh run machines::}"

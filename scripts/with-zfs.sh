@@ -5,7 +5,7 @@
 # folder. Other processes reach the daemon with `nsenter --mount --target PID-OF-THE-COMMAND`.
 # Namespaces that the command makes see the daemon's mounts unless they are private.
 #
-# With PALISADE_OPENZFS set, as in the emulated machine of `make test-systems`, the command uses the
+# With PALISADE_OPENZFS set, as in the emulated machine of tests/labs/systems, the command uses the
 # kernel's OpenZFS instead. Never set it elsewhere: tests then see and change all zpools of the machine.
 set -eu
 if [ "${1-}" != --inside ]; then

@@ -1,7 +1,7 @@
 import { defineConfig } from '@playwright/test';
 import { shared } from './playwright.config.ts';
 
-/** `make pictures`. The test starts the demo and signs in by itself. */
+/** For `scripts/pictures.sh`. The test starts the demo and signs in by itself. */
 export default defineConfig(shared, {
   testDir: 'pictures',
   outputDir: 'pictures/test-results',

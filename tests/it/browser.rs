@@ -152,7 +152,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
 }
 
 #[test]
-#[ignore = "walks through two consoles: make test-sites"]
+#[ignore = "walks through two consoles"]
 fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
     if !has_browser(SITES_TEST_NAME) {
         return;
@@ -256,7 +256,7 @@ fn run_browser_tests(playwright: &mut Command) {
         .lines()
         .map_while(Result::ok)
     {
-        // Unlike `println!`, this is not captured, and `make test` adds the last line to its total.
+        // `make test` adds the last line to its total.
         writeln!(io::stdout(), "{line}").unwrap();
         failures.extend(line.strip_prefix("failed: ").map(str::to_owned));
     }

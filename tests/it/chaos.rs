@@ -2,7 +2,7 @@
 //! clients of all three hosts write. Runs in network namespaces.
 //!
 //! `PALISADE_CHAOS_ROUNDS` sets how often each fault is injected: once by default, ten times by
-//! `make chaos`.
+//! `make soak`.
 
 #![cfg(test)]
 #![expect(

@@ -41,7 +41,7 @@ const NOTE: &str = "to fill chapters";
 const KEEPING_CONFIG: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n";
 
 #[test]
-#[ignore = "waits five minutes until attack data may be erased: make erasure"]
+#[ignore = "waits five minutes until attack data may be erased"]
 fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     let folder = Scratch::new("canary");
     let mut cluster = start_with_canary_attack(&folder);

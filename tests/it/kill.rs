@@ -1,7 +1,7 @@
 //! Killing hosts at any moment loses no acknowledged event.
 //!
 //! `PALISADE_KILL_ROUNDS` sets how often each of the three hosts is killed under load: 3 times by
-//! default, 20 times by `make kills`.
+//! default, 20 times by `make soak`.
 
 #![cfg(test)]
 #![expect(

@@ -1,12 +1,9 @@
 //! All integration tests, in one binary.
 
-mod acme;
 mod attacks;
 mod audit;
 mod browser;
-mod calls;
 mod captures;
-mod ceph;
 mod chaos;
 mod chapters;
 mod clocks;
@@ -32,10 +29,8 @@ mod metrics;
 mod not_run;
 mod openapi;
 mod packages;
-mod phones;
 mod projections;
 mod protection;
-mod real_systems;
 mod recover;
 mod selftest;
 mod servers;

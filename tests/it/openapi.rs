@@ -17,7 +17,7 @@ use serde_json::json;
 use crate::cluster::{Cluster, Request};
 use crate::support::{Scratch, not_run};
 
-/// Schemathesis, in the virtual environment into which `make test` installs it.
+/// Schemathesis, in the virtual environment into which `make setup-test` installs it.
 const PROGRAM: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../target/tools/schemathesis/bin/schemathesis"

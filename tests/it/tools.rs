@@ -34,7 +34,7 @@ use crate::support::{Scratch, may_make_namespaces, not_run, output_of, thread_in
 const KAMAILIO: &str = "/usr/sbin/kamailio";
 /// Kamailio's configuration: accounts 1001 to 1010 with the passwords of [`password_of`].
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/kamailio.cfg");
-/// The virtual environment into which `make test` installs SIPVicious.
+/// The virtual environment into which `make setup-test` installs SIPVicious.
 const VIRTUAL_ENVIRONMENT: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../target/tools/sipvicious/bin"

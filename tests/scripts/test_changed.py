@@ -59,6 +59,10 @@ class Selections(unittest.TestCase):
             self.write(name)
         self.assertEqual(self.selected(), ["console api/console/src/A page.svelte", "module servers::", "scripts", "target stores"])
 
+    def test_a_lab_selects_its_folder(self) -> None:
+        self.write("tests/labs/calls/test_new.py")
+        self.assertEqual(self.selected(), ["labs tests/labs/calls", "scripts"])
+
     def test_the_lock_file_selects_every_package(self) -> None:
         self.write("Cargo.lock", "version = 4\n")
         self.assertEqual(self.selected(), ["package api", "package engines", "package palisade"])

@@ -1,10 +1,7 @@
-"""What the inventory for Ansible does with lists that `make test-package` cannot cheaply provide."""
+"""What the inventory for Ansible does with lists that the labs in tests/labs/package cannot cheaply provide."""
 
-import sys
 import unittest
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "packaging/ansible"))
 from inventory import MAX_READINGS, Failure, Row, group, inventory, read_servers
 
 

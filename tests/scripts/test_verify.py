@@ -13,7 +13,7 @@ VERIFY = "scripts/verify.py"
 class Verify(InCheckout):
     def setUp(self) -> None:
         self.make_checkout(VERIFY, "scripts/jobs.py", "scripts/suites.py", "scripts/tally.py")
-        self.write("Makefile", "lab:\n\techo built >>target/started\n\none: lab\n\ttrue $(ROWS)\n\ntwo: lab\n\ttrue\n")
+        self.write("Makefile", "build:\n\techo built >>target/started\n")
         self.write("tests/.keep", "")
         self.write(".ci/may-not-run.txt", "# A comment.\nplays_recordings: no recordings\n")
         self.write("target/started", "")
@@ -55,13 +55,15 @@ class Verify(InCheckout):
             self.assertIn("2 of 2 suites of `make verify` have passed", self.call(VERIFY))
             self.assertEqual(self.started(), expected, text)
 
-    def test_suites_share_one_build_and_each_owns_its_recipe(self) -> None:
-        self.write_suites(a="make one", b="make two")
+    def test_suites_share_one_build_and_each_owns_its_command(self) -> None:
+        members = "alone = true\nbuilds = ['build']"
+        uses_the_program = 'test "$PALISADE_BINARY" = "$PWD/target/release/palisade"'
+        self.write_suites(members, a=uses_the_program, b="true")
         self.write("target/release/palisade", "")
         self.call(VERIFY)
         self.assertEqual(self.started(), ["built", "a", "b"])
         self.assertRegex((self.root / "target/verify/b.1.log").read_text(), r"^e3b0c442\w+  target/release/palisade\n")
-        self.write("Makefile", (self.root / "Makefile").read_text() + "\ttrue again\n")
+        self.write_suites(members, a=uses_the_program, b="true again")
         self.assertEqual(self.status(), {"a": ["passed", "today's"], "b": ["passed", "older"]})
 
     def test_suites_run_side_by_side(self) -> None:
@@ -108,16 +110,16 @@ class Verify(InCheckout):
         self.write_suites(
             printed="echo 'NOT RUN drops: no root'",
             noted="echo 'NOT RUN drops: no root' >>$PALISADE_NOT_RUN",
-            empty="echo 'test result: ok. 0 passed; 0 failed; 0 ignored'",
-            allowed="echo 'NOT RUN plays_recordings: no recordings'; echo 'test result: ok. 2 passed; 0 failed'",
+            skipped="echo '=== 2 passed, 1 skipped in 0.10s ==='",
+            allowed="echo 'NOT RUN plays_recordings: no recordings'",
         )
         self.assertIn("verify: did not run: drops: no root", self.call(VERIFY, code=1))
-        incomplete = {name: ["INCOMPLETE", "today's"] for name in ("printed", "noted", "empty")}
+        incomplete = {name: ["INCOMPLETE", "today's"] for name in ("printed", "noted", "skipped")}
         self.assertEqual(self.status(), incomplete | {"allowed": ["passed", "today's"]})
 
     def test_no_option_of_the_caller_makes_a_suite_smaller(self) -> None:
-        self.write_suites(a='test "$ROWS$MAKEFLAGS$PALISADE_BINARY$PALISADE_CAPTURES$OTHER" = kept-too')
-        self.call(VERIFY, ROWS="one", MAKEFLAGS="i", PALISADE_BINARY="old", PALISADE_CAPTURES="kept", OTHER="-too")
+        self.write_suites(a='test "$PYTEST_ADDOPTS$MAKEFLAGS$PALISADE_BINARY$PALISADE_CAPTURES$OTHER" = kept-too')
+        self.call(VERIFY, PYTEST_ADDOPTS="-k one", MAKEFLAGS="i", PALISADE_BINARY="old", PALISADE_CAPTURES="kept", OTHER="-too")
 
     def test_a_run_goes_on_where_it_was_stopped(self) -> None:
         waits = "test -e target/go || { trap 'touch target/go' EXIT; cat target/pipe; }"

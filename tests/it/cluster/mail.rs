@@ -440,7 +440,7 @@ fn mails_wait_for_their_server_and_their_mailbox() {
     });
 }
 
-/// `make kills` runs twenty rounds.
+/// `make soak` runs twenty rounds.
 #[test]
 fn no_mail_is_lost_or_renamed_when_its_host_is_killed() {
     let rounds = std::env::var("PALISADE_KILL_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());

@@ -1,4 +1,4 @@
-//! Notes of remote support reach the audit log. `make test-package` tries OpenSSH and systemd.
+//! Notes of remote support reach the audit log. `tests/labs/package` tries OpenSSH and systemd.
 
 use std::fs;
 

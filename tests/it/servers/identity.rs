@@ -50,7 +50,7 @@ fn identity_after(lab: &Lab, place: DemoNamespace, line: &str, name: &str) -> St
 }
 
 #[test]
-#[ignore = "boots Debian seven times under emulation: make test-hosting"]
+#[ignore = "boots Debian seven times under emulation"]
 fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     let test = "a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new";
     let Some(mut lab) = Lab::bare_with_long_lease(test, "", EMULATION_STARVES_HOSTS) else {

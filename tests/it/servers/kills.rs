@@ -56,7 +56,7 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
     let Some(mut lab) = Lab::start("killed_jobs") else {
         return;
     };
-    // `make kills` runs all rounds.
+    // The suite `kills` runs all rounds.
     let rounds = std::env::var("PALISADE_KILL_ROUNDS")
         .map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));
     lab.run("server add pbx1 --grace 5");

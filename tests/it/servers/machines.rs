@@ -252,7 +252,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
 }
 
 #[test]
-#[ignore = "waits for silent hosts sixteen times: make test-hosting"]
+#[ignore = "waits for silent hosts sixteen times"]
 fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
     let Some(mut machines) =
         Machines::start("either_side_of_a_live_move_is_killed_or_cut_off_at_each_step")
@@ -267,7 +267,7 @@ fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
 }
 
 #[test]
-#[ignore = "waits for a lease to end: make test-hosting"]
+#[ignore = "waits for a lease to end"]
 fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
     let Some(mut machines) =
         Machines::start("a_machine_is_billed_taken_over_by_a_site_and_fails_over")

@@ -30,8 +30,7 @@ pub(super) use self::call::Call;
 use self::customer::{CustomerWorkload, ExpectedRows};
 use super::Lab;
 use super::lab::EMULATION_STARVES_HOSTS;
-use crate::real_systems;
-use crate::support::{may_make_namespaces, output_of, wait_for};
+use crate::support::{output_of, wait_for};
 
 const TOOLS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools");
 const PBX: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 77, 0, 20));
@@ -277,18 +276,4 @@ fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
     );
     customer.continue_from(point);
     assert_eq!(lab.server("pbx")["host"]["name"], "host2");
-}
-
-/// Runs a subset of `make test-month`.
-#[test]
-#[ignore = "repeats a copy and a failover with real phones: make test-hosting"]
-fn the_phone_rings_after_each_operation_and_every_voicemail_is_found() {
-    if may_make_namespaces("the_phone_rings_after_each_operation_and_every_voicemail_is_found") {
-        let folder = env::temp_dir();
-        let steps = "copy kill-host bring-back";
-        real_systems::run_programs(&[&format!(
-            "../faults/month.py --customers 1 --dir {} {steps}",
-            folder.display()
-        )]);
-    }
 }

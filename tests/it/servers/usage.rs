@@ -182,7 +182,7 @@ fn restart_ahead(lab: &mut Lab, places: &[DemoNamespace], seconds: u64) {
 }
 
 #[test]
-#[ignore = "takes minutes: make test-billing"]
+#[ignore = "takes minutes"]
 fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     if !Path::new(FAKETIME).exists() {
         return not_run(TEST, "libfaketime is not installed");

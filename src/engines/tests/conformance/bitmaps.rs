@@ -244,7 +244,7 @@ fn a_rollback_needs_no_full_snapshot(host: &Host, number: u8) {
 }
 
 #[test]
-#[ignore = "takes forty snapshots: make test-hosting"]
+#[ignore = "takes forty snapshots"]
 fn the_layers_of_a_disk_are_bounded() {
     require_root!();
     let pair = Pair::new(16);
@@ -288,7 +288,7 @@ fn io_of(processes: &[String]) -> [u64; 2] {
 }
 
 #[test]
-#[ignore = "writes four gigabytes: make test-hosting"]
+#[ignore = "writes four gigabytes"]
 fn ten_megabytes_of_writes_to_a_gigabyte_cost_less_than_twenty() {
     require_root!();
     let pair = Pair::new(1_024);

@@ -445,7 +445,7 @@ fn start_debian(options: Vec<ServerOption>) -> (Host, RunConfig) {
 }
 
 #[test]
-#[ignore = "boots Debian twice under emulation: make test-hosting"]
+#[ignore = "boots Debian twice under emulation"]
 fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     require_root!();
     let (host, mut definition) = start_debian(vec![ServerOption::Disk(2 << 30)]);
@@ -501,7 +501,7 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
 }
 
 #[test]
-#[ignore = "boots Debian under emulation: make test-hosting"]
+#[ignore = "boots Debian under emulation"]
 fn cloud_init_sets_up_a_debian_by_uefi_with_two_processors() {
     require_root!();
     let (host, _) = start_debian(vec![

@@ -32,7 +32,7 @@ fn files_are_copied_inside_the_container_whole_or_not_at_all() {
 }
 
 #[test]
-#[ignore = "ZFS takes long to make and remove its drafts: make test-hosting"]
+#[ignore = "ZFS takes long to make and remove its drafts"]
 fn files_are_copied_on_zfs_too() {
     require_root!();
     copy_in_both_directions(StoreKind::Zfs);

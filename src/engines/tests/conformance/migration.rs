@@ -322,7 +322,7 @@ fn what_does_not_fit_is_refused(pair: &Pair) {
 }
 
 #[test]
-#[ignore = "moves a machine thirty times: make test-hosting"]
+#[ignore = "moves a machine thirty times"]
 fn each_side_is_killed_or_cut_off_at_each_message_and_the_machine_runs_once() {
     require_root!();
     let mut pair = Pair::new();

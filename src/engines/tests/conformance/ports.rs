@@ -343,7 +343,7 @@ fn a_vlan_is_refused_on_a_bridge_that_would_not_keep_it_apart() {
 }
 
 #[test]
-#[ignore = "needs 802.1Q: make test-systems"]
+#[ignore = "needs 802.1Q"]
 fn a_port_is_an_untagged_member_of_its_vlan_alone() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);

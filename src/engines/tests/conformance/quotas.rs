@@ -106,7 +106,7 @@ fn a_disk_of_btrfs_holds_its_size_through_snapshot_clone_and_rollback() {
 }
 
 #[test]
-#[ignore = "zfs-fuse is slow: make test-hosting"]
+#[ignore = "zfs-fuse is slow"]
 fn a_disk_of_zfs_holds_its_size_through_snapshot_clone_and_rollback() {
     require_root!();
     a_disk_holds_its_size(StoreKind::Zfs);

@@ -230,7 +230,7 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
 }
 
 #[test]
-#[ignore = "each call of restic takes a second: make test-sites"]
+#[ignore = "each call of restic takes a second"]
 fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
     require_root!();
     for kind in [StoreKind::Btrfs, StoreKind::Zfs] {
@@ -303,7 +303,7 @@ fn a_state_is_stored_only_if_it_is_whole() {
 }
 
 #[test]
-#[ignore = "each call of restic takes a second: make test-sites"]
+#[ignore = "each call of restic takes a second"]
 fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     require_root!();
     let host = with_container(StoreKind::Zfs);
@@ -355,7 +355,7 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
 }
 
 #[test]
-#[ignore = "each call of restic takes a second: make test-sites"]
+#[ignore = "each call of restic takes a second"]
 fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
@@ -401,7 +401,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
 }
 
 #[test]
-#[ignore = "each call of restic takes a second: make test-sites"]
+#[ignore = "each call of restic takes a second"]
 fn an_sftp_server_is_used_only_with_its_own_host_key() {
     require_root!();
     let host = with_container(StoreKind::Btrfs);
@@ -450,7 +450,7 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
 }
 
 #[test]
-#[ignore = "waits two minutes for a silent server: make test-sites"]
+#[ignore = "waits two minutes for a silent server"]
 fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
     require_root!();
     let host = with_container(StoreKind::Btrfs);

@@ -106,7 +106,7 @@ fn a_backup_returns_and_replaces_the_volume_on_btrfs() {
 }
 
 #[test]
-#[ignore = "zfs-fuse is slow: make test-hosting"]
+#[ignore = "zfs-fuse is slow"]
 fn a_backup_returns_and_replaces_the_volume_on_zfs() {
     require_root!();
     let host = Host::new(StoreKind::Zfs);

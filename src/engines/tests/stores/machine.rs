@@ -7,7 +7,7 @@ use std::process::Command;
 const INSIDE: &str = "PALISADE_TEST_INSIDE";
 /// A file system in memory that only this test sees.
 pub(crate) const SCRATCH: &str = "/mnt";
-/// Set in the emulated machine of `make test-systems`. The kernel opens the file of a zpool outside
+/// Set in the emulated machine of `tests/labs/systems`. The kernel opens the file of a zpool outside
 /// the test's namespaces, so there the runner mounts [`SCRATCH`], once for each test.
 const OPENZFS: &str = "PALISADE_OPENZFS";
 const PREPARE: &str = r#"{ [ -n "$PALISADE_OPENZFS" ] || mount -t tmpfs -o mode=755 test /mnt; } && mount -t tmpfs -o mode=755 test /run && mkdir /run/lock && ip link set lo up && exec "$@""#;
@@ -24,7 +24,7 @@ pub(crate) fn isolated_with_zfs(test: impl Future<Output = ()>) {
 pub(crate) fn isolated_with_openzfs(test: impl Future<Output = ()>) {
     assert!(
         std::env::var_os(OPENZFS).is_some(),
-        "this test runs only in `make test-systems`"
+        "this test runs only in the labs of tests/labs/systems"
     );
     isolated_with_zfs(test);
 }

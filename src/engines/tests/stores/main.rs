@@ -37,7 +37,7 @@ macro_rules! for_every_store_and_ceph {
 
         mod rbd {
             $(#[test]
-            #[ignore = "starts a Ceph: make test-ceph-stores"]
+            #[ignore = "starts a Ceph"]
             fn $test() {
                 crate::machine::isolated(super::$test(log_format::event::StoreKind::Rbd));
             })*

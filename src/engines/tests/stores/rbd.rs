@@ -78,7 +78,7 @@ fn append(path: &Path, text: &str) -> io::Result<()> {
 }
 
 #[test]
-#[ignore = "starts a Ceph: make test-ceph-stores"]
+#[ignore = "starts a Ceph"]
 fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
     isolated(async {
         let hosts = ["/mnt/a", "/mnt/b"].map(|folder| Pools::open(Path::new(folder)).unwrap());

@@ -183,7 +183,7 @@ fn a_pool_opts_out_of_snapshot_tools_unless_its_administrator_has_opted_in() {
 }
 
 #[test]
-#[ignore = "needs OpenZFS: make test-systems"]
+#[ignore = "needs OpenZFS"]
 fn openzfs_bookmarks_outlive_points_and_the_volume() {
     isolated_with_openzfs(async {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));
@@ -206,7 +206,7 @@ fn openzfs_bookmarks_outlive_points_and_the_volume() {
 }
 
 #[test]
-#[ignore = "needs OpenZFS: make test-systems"]
+#[ignore = "needs OpenZFS"]
 fn openzfs_gives_guests_acls_and_changes_only_its_own_zpool() {
     isolated_with_openzfs(async {
         sh("truncate -s 128M /mnt/tank; zpool create -m none tank /mnt/tank");
@@ -229,7 +229,7 @@ fn openzfs_gives_guests_acls_and_changes_only_its_own_zpool() {
 }
 
 #[test]
-#[ignore = "needs OpenZFS: make test-systems"]
+#[ignore = "needs OpenZFS"]
 fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
     isolated_with_openzfs(async {
         sh("truncate -s 256M /mnt/tank; zpool create -m none tank /mnt/tank; echo a pass phrase >/mnt/key
@@ -284,7 +284,7 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
 }
 
 #[test]
-#[ignore = "needs OpenZFS: make test-systems"]
+#[ignore = "needs OpenZFS"]
 fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
     isolated_with_openzfs(async {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));

@@ -57,7 +57,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
 }
 
 #[test]
-#[ignore = "waits seven minutes until a copy is late: make test-alerts"]
+#[ignore = "waits seven minutes until a copy is late"]
 fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     let Some(site) = AlertFixture::with_pools("copies_that_find_no_room_or_a_slow_link", "1G")
     else {

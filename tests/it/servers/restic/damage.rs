@@ -46,7 +46,7 @@ impl Lab {
     }
 }
 
-/// `make test-repositories` sets the number of rounds. Every nine rounds cover all kinds of damage.
+/// The suite `repositories` sets the number of rounds. Every nine rounds cover all kinds of damage.
 #[test]
 fn damage_is_told_or_healed_and_the_next_backup_restores() {
     let Some(lab) = Lab::start("damage_is_told_or_healed_and_the_next_backup_restores") else {

@@ -81,7 +81,7 @@ impl Drop for RestServer {
 }
 
 #[test]
-#[ignore = "waits a minute for a proof: make test-repositories"]
+#[ignore = "waits a minute for a proof"]
 fn an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven() {
     let test = "an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven";
     let Some(mut lab) = Lab::bare_with(test, OWN_SERVERS) else {

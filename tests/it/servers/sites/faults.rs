@@ -114,7 +114,7 @@ fn sums_at_site(lab: &Lab) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "waits for time limits: make test-sites"]
+#[ignore = "waits for time limits"]
 fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
     use Fault::{Cut, KillEngineOfSite, KillSite, KillSource, Stall};
     let Some((mut lab, _)) = with_job("no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point")
@@ -171,7 +171,7 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
 }
 
 #[test]
-#[ignore = "waits for time limits: make test-sites"]
+#[ignore = "waits for time limits"]
 fn a_full_or_silent_site_fails_the_copy_with_a_reason_and_keeps_its_points() {
     let Some((mut lab, _)) =
         with_job("a_full_or_silent_site_fails_the_copy_with_a_reason_and_keeps_its_points")
@@ -210,7 +210,7 @@ fn a_full_or_silent_site_fails_the_copy_with_a_reason_and_keeps_its_points() {
 }
 
 #[test]
-#[ignore = "measures a slow link: make test-sites"]
+#[ignore = "measures a slow link"]
 fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
     let Some((lab, invitation)) =
         with_job("a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing")

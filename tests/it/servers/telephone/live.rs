@@ -68,7 +68,7 @@ fn in_office(lab: &Lab, work: impl FnOnce() + Send) {
 }
 
 #[test]
-#[ignore = "boots Debian three times under emulation: make test-hosting"]
+#[ignore = "boots Debian three times under emulation"]
 fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
     let Some(lab) =
         lab_for_machines("a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data")
@@ -267,7 +267,7 @@ impl Qmp {
 }
 
 #[test]
-#[ignore = "a benchmark of 42 live moves: make test-hosting"]
+#[ignore = "a benchmark of 42 live moves"]
 fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
     let Some(lab) =
         lab_for_machines("the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration")

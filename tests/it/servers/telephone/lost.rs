@@ -39,7 +39,7 @@ fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut CustomerWorkload, line: &st
 }
 
 #[test]
-#[ignore = "repeats a takeover by a site with the reference guest: make test-sites"]
+#[ignore = "repeats a takeover by a site with the reference guest"]
 fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
     with_customer(
         "a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost",
@@ -61,7 +61,7 @@ fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
 }
 
 #[test]
-#[ignore = "boots the reference guest twice: make test-sites"]
+#[ignore = "boots the reference guest twice"]
 fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() {
     with_customer(
         "a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left",
@@ -120,7 +120,7 @@ impl Drop for S3Server {
 }
 
 #[test]
-#[ignore = "boots the reference guest twice: make test-sites"]
+#[ignore = "boots the reference guest twice"]
 fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
     with_customer(
         "a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3",
@@ -154,7 +154,7 @@ fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
 }
 
 #[test]
-#[ignore = "boots the reference guest twice: make test-repositories"]
+#[ignore = "boots the reference guest twice"]
 fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() {
     with_customer(
         "a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read",

@@ -137,7 +137,7 @@ fn assert_only_other_accounts_reach_a_trunk(lab: &Lab, template: &str, trunk: &s
 }
 
 #[test]
-#[ignore = "downloads and boots Debian: make test-hosting"]
+#[ignore = "downloads and boots Debian"]
 fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
     let test = "an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back";
     let Some(lab) = lab_with(test, "asterisk") else {
@@ -169,7 +169,7 @@ fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
 }
 
 #[test]
-#[ignore = "downloads and boots Debian: make test-hosting"]
+#[ignore = "downloads and boots Debian"]
 fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trunk() {
     let test = "asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trunk";
     let Some(mut lab) = lab_with(test, "asterisk") else {
@@ -190,7 +190,7 @@ fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trun
 }
 
 #[test]
-#[ignore = "downloads and boots Debian: make test-hosting"]
+#[ignore = "downloads and boots Debian"]
 fn kamailio_is_called_and_spares_its_trunk() {
     let Some(lab) = lab_with("kamailio_is_called_and_spares_its_trunk", "kamailio") else {
         return;

@@ -54,7 +54,7 @@ fn wait_for_batch(lab: &Lab, path: &str) -> Value {
 }
 
 #[test]
-#[ignore = "boots the reference guest ten times: make test-hosting"]
+#[ignore = "boots the reference guest ten times"]
 fn a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server() {
     let test = "a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server";
     let Some(mut lab) = Lab::bare(test) else {
