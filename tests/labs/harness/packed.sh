@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Packs an earlier commit with its own scripts/package.sh: tests/package/packed.sh COMMIT FILE.deb [BINARY]
+# Packs an earlier commit with its own scripts/package.sh: packed.sh COMMIT FILE.deb [BINARY]
 # Without a binary of that commit it is built.
 set -euo pipefail
 commit=$1 package=$(realpath "$2") binary=${3:+$(realpath "$3")}
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 git cat-file -e "$commit^{commit}" || { echo "commit $commit is missing; run git fetch --unshallow" >&2; exit 1; }
 source=$package.source
 rm -rf "$source"

@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
-# Makes a minimal Debian with systemd: tests/package/root.sh SUITE FOLDER
+# Makes a minimal Debian with systemd: debian_root.sh SUITE FOLDER
 # The machines of the test have no route to a mirror, so apt's cache gets what they will install.
-# Exit code 3: the mirror does not have the suite.
 set -euo pipefail
 suite=$1 root=$2
 later='libpcap0.8 nftables openssh-server openssh-client libpam-systemd man-db logrotate zsh fish lxc btrfs-progs busybox-static'
 later+=" ansible-core python3-apt ifupdown"
-later+=$(sed -n 's/^Depends: palisade,//p' "$(dirname "$0")/../../packaging/debian/palisade-host.control" | tr -d ,)
+later+=$(sed -n 's/^Depends: palisade,//p' "$(dirname "$0")/../../../packaging/debian/palisade-host.control" | tr -d ,)
 
 # shellcheck disable=SC2016 # A variable of apt.
 mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}
@@ -15,9 +14,7 @@ if [ -z "$mirror" ]; then
     exit 1
 fi
 mkdir -p "${root%/*}"
-rm -rf --one-file-system "$root.new" "$root.release"
-/usr/lib/apt/apt-helper -qq download-file "${mirror%/}/dists/$suite/InRelease" "$root.release" 2>/dev/null || exit 3
-rm "$root.release"
+rm -rf --one-file-system "$root.new"
 
 # In a mount namespace of its own, so that an interruption leaves no mount.
 unshare --mount mmdebstrap --quiet --mode=root --variant=minbase --skip=cleanup/apt \

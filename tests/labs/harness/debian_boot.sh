@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs systemd in a root file system until it halts: tests/package/boot.sh ROOT NETWORK CGROUP...
+# Runs systemd in a root file system until it halts: debian_boot.sh ROOT NETWORK CGROUP...
 # The machine gets namespaces of its own, and cannot change this machine's kernel settings or devices
 # (https://systemd.io/CONTAINER_INTERFACE/).
 # If the file ROOT.pool exists, it is mounted on /srv/pool. If the folder ROOT.dev exists, /dev gets its disks.
