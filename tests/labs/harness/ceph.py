@@ -5,7 +5,7 @@ import json
 import os
 import signal
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from labs.harness.cluster import Cluster
@@ -82,6 +82,27 @@ class Ceph:
         for name in ("nearfull", "backfillfull", "full"):
             self.run("ceph", "osd", f"set-{name}-ratio", ratio)
 
+    @contextlib.contextmanager
+    def full(self) -> Iterator[None]:
+        """The OSD is full during the block, if it has 17 MiB of data or more."""
+        try:
+            self.set_ratios(0.001)
+            yield
+        finally:
+            self.set_ratios(0.95)
+
+    @contextlib.contextmanager
+    def stalled(self) -> Iterator[None]:
+        """The OSD is frozen during the block."""
+        osd = running(self.host, "ceph-osd")
+        send(osd, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            send(osd, signal.SIGCONT)
+            # The only OSD of a pool can go on delaying all requests after a pause, until it peers again.
+            self.run("ceph", "osd", "down", 0)
+
     def start_manager(self) -> None:
         keyring = self.host.folder / "manager.keyring"
         self.run("ceph", "auth", "get-or-create", "mgr.only", "mon", "profile mgr", "osd", "allow *", "-o", keyring)
@@ -93,6 +114,9 @@ class Ceph:
 
     def ask(self, line: str) -> Any:
         return json.loads(self.run(*line.split(), "--format=json"))
+
+    def images(self) -> set[str]:
+        return set(self.ask(f"rbd ls {POOL}"))
 
     def clients(self, image: str) -> list[str]:
         return [watcher["address"] for watcher in self.ask(f"rbd status {POOL}/{image}")["watchers"]]

@@ -1,0 +1,1 @@
+"""Servers in a pool of a real Ceph, while their hosts and that Ceph fail."""
