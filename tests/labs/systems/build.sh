@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes what the machines of the tests boot: tests/systems/build.sh FOLDER [PARTS]
+# Makes what the machines of the tests boot: tests/labs/systems/build.sh FOLDER [PARTS]
 #   kernel            Debian 13's kernel with the modules of OpenZFS, which Debian has only as source
 #   root              Debian 13 with systemd, AppArmor, LXC and the tools of both stores
 #   bookworm, trixie  that Debian with its own kernel, LXC and QEMU, as a host for the suite under KVM

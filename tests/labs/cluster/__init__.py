@@ -1,0 +1,1 @@
+"""The log of a cluster, and the changes of its hosts."""
