@@ -1,0 +1,1 @@
+"""Virtual servers, from their creation to their removal."""
