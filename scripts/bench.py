@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the benchmarks of tests/bench/benchmarks.toml, and writes their tables into the docs.
+"""Runs the benchmarks of tests/labs/bench, and writes their tables into the docs.
 
 Figures are written only if they come from the release build of a commit, at full size, in three rounds or more, on a quiet machine.
 Other runs only print them. What each benchmark has printed stays in target/bench/NAME.log.
@@ -12,9 +12,10 @@ import platform
 import re
 import subprocess
 import sys
+import tempfile
 import time
 import tomllib
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import figures
@@ -26,34 +27,11 @@ FOLDER = ROOT / "tests/bench"
 RECORDS = FOLDER / "figures.json"
 LOGS = ROOT / "target/bench"
 RELEASE = Path("target/release/palisade")
-# Before a benchmark, the machine must use less than this share of one core, for this many seconds.
-QUIET_SHARE = 0.15
-QUIET_SECONDS = 2
-# Load that lasts longer than this many seconds is not left over from the last benchmark.
-QUIET_WITHIN = 120
-
-
-@dataclass(frozen=True)
-class Benchmark:
-    """benchmarks.toml explains the members."""
-
-    command: str
-    rounds: int
-    smallest: str = ""
-    full: str = ""
-    only_in_full: list[str] = field(default_factory=list)
-    told_apart_by: list[str] = field(default_factory=list)
-    packages: list[str] = field(default_factory=list)
-    peers: list[str] = field(default_factory=list)
-    prepare: str = "true"
+BENCHMARKS = (str(ROOT / "scripts/lab.sh"), "tests/labs/bench")
 
 
 class Failed(Exception):
     """A benchmark has given no figures. The others still run."""
-
-
-def read_benchmarks() -> dict[str, Benchmark]:
-    return {name: Benchmark(**row) for name, row in tomllib.loads((FOLDER / "benchmarks.toml").read_text()).items()}
 
 
 def read_tables() -> dict[str, str]:
@@ -89,76 +67,41 @@ def describe_machine() -> str:
     return f"{len(os.sched_getaffinity(0))} cores of {processor}, {memory:.0f} GiB, Linux {kernel}"
 
 
-def busy_seconds() -> float:
-    user, nice, system, _, _, hard, soft = map(int, Path("/proc/stat").read_text().split()[1:8])
-    return (user + nice + system + hard + soft) / os.sysconf("SC_CLK_TCK")
-
-
-def await_quiet() -> None:
-    os.sync()
-    for _ in range(QUIET_WITHIN // QUIET_SECONDS):
-        before = busy_seconds()
-        time.sleep(QUIET_SECONDS)
-        if busy_seconds() - before < QUIET_SHARE * QUIET_SECONDS:
-            return
-    raise Failed(f"other work has kept the machine busy for {QUIET_WITHIN} s")
-
-
-def version_of(package: str) -> str:
-    """The package's own version, not its source's: the source version of `postgresql` is that of
-    Debian's tools.
-    """
-    asked = ["dpkg-query", "--show", "--showformat=${Status} ${Version}", package]
-    answer = subprocess.run(asked, capture_output=True, text=True, check=False).stdout
-    installed = re.search(r"ok installed (?:\d+:)?(\d[\d.]*\d|\d)", answer)
-    if not installed:
-        raise Failed(f"it needs the package {package}: see docs/internals/performance.md")
-    return f"{package} {installed[1]}"
-
-
-def shell(command: str, variables: dict[str, str], log: Path) -> None:
-    with log.open("a") as output:
-        words = ["bash", "-eu", "-o", "pipefail", "-c", command]
-        environment = os.environ | variables | {"PYTHONDONTWRITEBYTECODE": "1"}
-        ended = subprocess.run(words, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False)
-    if ended.returncode != 0:
-        raise Failed("\n".join([f"exit code {ended.returncode}", *log.read_text(errors="replace").splitlines()[-LAST_LINES:]]))
-
-
 @dataclass(frozen=True)
 class Session:
     """The state that all benchmarks of one run share."""
 
-    program: Path
+    # The command of pytest, with the options for all benchmarks.
+    command: list[str]
     # None if the figures are not for the docs.
     commit: str | None
-    is_smallest: bool
     tables: dict[str, str]
 
-    def measure(self, name: str, benchmark: Benchmark) -> Record:
-        rounds, size = (1, benchmark.smallest) if self.is_smallest else (benchmark.rounds, benchmark.full)
-        variables = {"PALISADE": str(self.program), "ROUNDS": str(rounds), "SIZE": size}
-        log = LOGS / f"{name}.log"
-        log.write_text("")
-        shell(f"scripts/packages.sh {' '.join(benchmark.packages)}; {benchmark.prepare}", variables, log)
-        peers = [version_of(package) for package in benchmark.peers]
-        if self.commit:
-            await_quiet()
-        for _ in range(1 if "$ROUNDS" in benchmark.command else rounds):
-            shell(benchmark.command, variables, log)
-        values = figures.read_values(name, benchmark.told_apart_by, log.read_text(errors="replace"))
-        spared = tuple(benchmark.only_in_full if self.is_smallest else [])
+    def output_of(self, name: str) -> str:
+        """Runs the tests that have this name in their marker `bench`, and returns what they have recorded."""
+        path = LOGS / f"{name}.log"
+        words = [*self.command, "-m", f"bench(name='{name}')", "--capture=no", "--exitfirst"]
+        with path.open("w") as log, tempfile.NamedTemporaryFile("r") as recorded:
+            environment = os.environ | {"PALISADE_FIGURES": recorded.name, "PALISADE_QUIET": "1" if self.commit else ""}
+            ended = subprocess.run(words, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
+            if ended.returncode != 0:
+                raise Failed("\n".join(path.read_text(errors="replace").splitlines()[-LAST_LINES:]))
+            return recorded.read()
+
+    def measure(self, name: str) -> Record:
+        lines = [json.loads(line) for line in self.output_of(name).splitlines()]
+        values = figures.read_values([line["figures"] for line in lines])
         try:
-            found = figures.summarise([figure for figure in figures.names(self.tables, name) if not figure.startswith(spared)], values)
+            found = figures.summarise(figures.names(self.tables, name), values)
         except ValueError as error:
             raise Failed(str(error)) from error
-        return Record(self.commit or "no commit", describe_machine(), rounds, peers, found)
+        return Record(self.commit or "no commit", describe_machine(), lines[0]["rounds"], lines[0]["peers"], found)
 
-    def run(self, name: str, benchmark: Benchmark) -> bool:
+    def run(self, name: str) -> bool:
         started = time.monotonic()
         print(f"== {name}", flush=True)
         try:
-            record = self.measure(name, benchmark)
+            record = self.measure(name)
         except Failed as error:
             print(f"{error}\n== {name}: FAILED; see {(LOGS / name).relative_to(ROOT)}.log", flush=True)
             return False
@@ -180,28 +123,33 @@ def main() -> None:
     parser.add_argument("--tables", action="store_true", help="write the tables from the recorded figures, and run nothing")
     arguments = parser.parse_args()
     os.chdir(ROOT)
-    benchmarks = read_benchmarks()
     tables = read_tables()
+    benchmarks = figures.benchmarks(tables)
     if arguments.tables:
         write(tables, {name: record for name, record in read_records().items() if name in benchmarks})
         return
-    chosen = choose(list(benchmarks), arguments.only, "benchmark")
+    chosen = choose(benchmarks, arguments.only, "benchmark")
+    program = ROOT / arguments.program
+    command = [*BENCHMARKS, f"--palisade={program}"]
+    is_for_docs = not arguments.smallest
+    if not arguments.smallest:
+        command.append("--full")
     if arguments.rounds is not None:
         if arguments.rounds < 1:
             parser.error("--rounds must be 1 or more")
-        benchmarks = {name: replace(benchmark, rounds=arguments.rounds) for name, benchmark in benchmarks.items()}
-    program = ROOT / arguments.program
-    commit = None
+        command.append(f"--rounds={arguments.rounds}")
+        is_for_docs = is_for_docs and figures.MIN_ROUNDS <= arguments.rounds
     if not program.exists():
         sys.exit(f"{arguments.program} is missing; `make bench` builds the program")
-    if not arguments.smallest and all(figures.MIN_ROUNDS <= benchmarks[name].rounds for name in chosen):
+    commit = None
+    if is_for_docs:
         version = subprocess.run([program, "--version"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
         commit = commit_of(version)
         if commit is None and arguments.program == RELEASE:
             print(f"'{version}' is no commit, so its figures are only printed")
     LOGS.mkdir(parents=True, exist_ok=True)
-    session = Session(program, commit, arguments.smallest, tables)
-    failed = [name for name in chosen if not session.run(name, benchmarks[name])]
+    session = Session(command, commit, tables)
+    failed = [name for name in chosen if not session.run(name)]
     print(f"\n{len(chosen) - len(failed)} passed, {len(failed)} failed{': ' if failed else ''}{' '.join(failed)}")
     print("The docs have the new figures." if commit and len(failed) < len(chosen) else "The docs are unchanged.")
     sys.exit(1 if failed else 0)

@@ -1,8 +1,7 @@
-"""Turns what benchmarks print into the tables of the docs. Nothing here reads a file or runs a program.
+"""Turns what benchmarks record into the tables of the docs. Nothing here reads a file or runs a program.
 
-A benchmark prints JSON objects. Each number in them gets a name: the benchmark, the values of the members
-that tell its objects apart, and the path to the number, joined by dots. The numbers of a list, and those of
-several rounds, share their name.
+A benchmark records JSON objects: see tests/labs/bench/recording.py. The name of a number is its path in them,
+joined by dots. The numbers of a list, and those of several rounds, share their name.
 
 A table is Markdown with such names in braces:
 
@@ -12,7 +11,6 @@ A table is Markdown with such names in braces:
     {idle.resident_mib <= 60}       a goal: it shows 60, and its cell is bold if the figure misses that
 """
 
-import json
 import math
 import re
 from collections.abc import Iterator
@@ -42,22 +40,6 @@ class Record:
     figures: dict[str, list[float]]
 
 
-def objects(output: str) -> Iterator[dict[str, object]]:
-    """Finds the JSON objects in the output. Test runners print other text around them, also on the
-    same line.
-    """
-    decoder = json.JSONDecoder()
-    end = 0
-    for start in re.finditer(r'\{\s*"', output):
-        if start.start() < end:
-            continue
-        try:
-            found, end = decoder.raw_decode(output, start.start())
-        except ValueError:
-            continue
-        yield found
-
-
 def numbers(name: str, value: object) -> Iterator[tuple[str, float]]:
     if isinstance(value, dict):
         for member, inner in value.items():
@@ -69,13 +51,18 @@ def numbers(name: str, value: object) -> Iterator[tuple[str, float]]:
         yield name, value
 
 
-def read_values(benchmark: str, told_apart_by: list[str], output: str) -> dict[str, list[float]]:
+def read_values(recorded: list[dict[str, object]]) -> dict[str, list[float]]:
     values: dict[str, list[float]] = {}
-    for found in objects(output):
-        parts = [re.sub(r"[^\w-]+", "-", str(found[member])) for member in told_apart_by if member in found]
-        for name, value in numbers(".".join([benchmark, *parts]), found):
-            values.setdefault(name, []).append(value)
+    for found in recorded:
+        for case, figures in found.items():
+            for name, value in numbers(case, figures):
+                values.setdefault(name, []).append(value)
     return values
+
+
+def benchmarks(tables: dict[str, str]) -> list[str]:
+    """The benchmarks whose figures the tables show."""
+    return sorted({field["benchmark"] for table in tables.values() for field in FIELD.finditer(table)})
 
 
 def names(tables: dict[str, str], benchmark: str) -> list[str]:
@@ -86,7 +73,7 @@ def names(tables: dict[str, str], benchmark: str) -> list[str]:
 
 def summarise(wanted: list[str], values: dict[str, list[float]]) -> dict[str, list[float]]:
     if missing := [name for name in wanted if name not in values]:
-        raise ValueError(f"it has printed no {', '.join(missing)}")
+        raise ValueError(f"it has recorded no {', '.join(missing)}")
     return {name: [float(f"{of(values[name]):.6g}") for of in (min, median, max)] for name in wanted}
 
 

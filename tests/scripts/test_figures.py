@@ -2,15 +2,14 @@
 
 import contextlib
 import io
-import sys
+import json
+import re
 import unittest
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts"))
-
-import bench
 import figures
 from figures import Record
+
+import bench
 
 TABLE = """
 | what | seen | goal |
@@ -22,16 +21,16 @@ COPY = Record("1a2b3c4d", "2 cores", 3, [], {"copy.lan.speed": [900, 1234.5, 200
 
 
 class Reading(unittest.TestCase):
-    def test_objects_are_found_among_other_text(self) -> None:
-        output = 'test a ... {"link": "a LAN", "ms": [3, 1], "ok": true}\n{"broken\n{\n "link": "a LAN",\n "ms": 8, "in": {"n": 2}}'
-        self.assertEqual(figures.read_values("copy", ["link"], output), {"copy.a-LAN.ms": [3, 1, 8], "copy.a-LAN.in.n": [2]})
+    def test_numbers_are_named_by_their_path(self) -> None:
+        recorded = [{"copy.lan": {"link": "a LAN", "ms": [3, 1], "ok": True}}, {"copy": {"lan": {"ms": 8, "in": {"n": 2}}}}]
+        self.assertEqual(figures.read_values(recorded), {"copy.lan.ms": [3, 1, 8], "copy.lan.in.n": [2]})
 
     def test_a_figure_is_the_median_of_its_rounds_with_both_ends(self) -> None:
         self.assertEqual(figures.summarise(["a.b"], {"a.b": [9, 1, 2], "a.c": [1]}), {"a.b": [1, 2, 9]})
 
-    def test_a_figure_that_is_no_longer_printed_or_not_finite_fails_its_benchmark(self) -> None:
-        with self.assertRaisesRegex(ValueError, "it has printed no a.b, a.c"):
-            figures.summarise(["a.b", "a.c"], figures.read_values("a", [], '{"b": Infinity}'))
+    def test_a_figure_that_is_no_longer_recorded_or_not_finite_fails_its_benchmark(self) -> None:
+        with self.assertRaisesRegex(ValueError, "it has recorded no a.b, a.c"):
+            figures.summarise(["a.b", "a.c"], figures.read_values([{"a": {"b": float("inf")}}]))
 
     def test_only_the_build_of_a_commit_is_published(self) -> None:
         versions = ["1a2b3c4d5e6f", "1a2b3c4d5e6f, changed", "unknown"]
@@ -61,20 +60,22 @@ class Tables(unittest.TestCase):
 
 
 class Running(unittest.TestCase):
-    def run_one(self, command: str) -> tuple[bool, str]:
+    def run_one(self, values: list[int], then: str = "true") -> tuple[bool, str]:
+        """A shell stands in for pytest. It records the values, and then runs a command."""
         bench.LOGS.mkdir(parents=True, exist_ok=True)
         self.addCleanup((bench.LOGS / "trial.log").unlink)
-        session = bench.Session(Path("palisade"), None, False, {"table": "{trial.n}"})
-        with contextlib.chdir(bench.ROOT), contextlib.redirect_stdout(io.StringIO()) as printed:
-            return session.run("trial", bench.Benchmark(command, 3, "", full="7")), printed.getvalue()
+        lines = "\n".join(json.dumps({"rounds": 3, "peers": [], "figures": {"trial": {"n": value}}}) for value in values)
+        session = bench.Session(["sh", "-c", f"echo '{lines}' >$PALISADE_FIGURES; {then}"], None, {"table": "{trial.n}"})
+        with contextlib.redirect_stdout(io.StringIO()) as printed:
+            return session.run("trial"), printed.getvalue()
 
-    def test_a_command_without_rounds_of_its_own_is_repeated(self) -> None:
-        has_passed, printed = self.run_one("""echo '{"n":' $(($(wc -l <target/bench/trial.log) * SIZE)) '}'""")
+    def test_a_figure_is_printed_with_its_spread(self) -> None:
+        has_passed, printed = self.run_one([0, 14, 7])
         self.assertTrue(has_passed)
         self.assertIn("trial.n 7 (0 to 14)\n", printed)
 
-    def test_figures_of_a_command_that_fails_do_not_count(self) -> None:
-        has_passed, printed = self.run_one("""echo '{"n": 1}'; echo no leader; false""")
+    def test_figures_of_a_benchmark_that_fails_do_not_count(self) -> None:
+        has_passed, printed = self.run_one([1], then="echo no leader; false")
         self.assertFalse(has_passed)
         self.assertIn("no leader\n== trial: FAILED", printed)
 
@@ -93,11 +94,13 @@ class Published(unittest.TestCase):
         self.assertEqual([text for text in texts[1:] if "|---" in figures.BLOCK.sub("", text)], [])
 
     def test_each_benchmark_has_figures_in_a_table_and_enough_rounds(self) -> None:
-        benchmarks = bench.read_benchmarks()
         tables = bench.read_tables()
         records = bench.read_records()
-        self.assertEqual({field["benchmark"] for table in tables.values() for field in figures.FIELD.finditer(table)}, set(benchmarks))
-        for name, measured in [*benchmarks.items(), *records.items()]:
-            self.assertGreaterEqual(measured.rounds, figures.MIN_ROUNDS, name)
+        code = "".join(file.read_text() for file in (bench.ROOT / "tests/labs/bench").glob("test_*.py"))
+        rounds = dict(re.findall(r'mark\.bench\(name="([a-z-]+)", rounds=(\d+)', code))
+        self.assertEqual(figures.benchmarks(tables), sorted(rounds))
+        for name, count in rounds.items():
+            self.assertGreaterEqual(int(count), figures.MIN_ROUNDS, name)
         for name, record in records.items():
+            self.assertGreaterEqual(record.rounds, figures.MIN_ROUNDS, name)
             self.assertEqual(list(record.figures), figures.names(tables, name), f"run make bench ONLY={name}")
