@@ -1,11 +1,11 @@
-// Chromium for run.py. Each line of its input is an action as JSON, and is answered by one line.
+// Chromium for reader.py. Each line of its input is an action as JSON, and is answered by one line.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 
-const { chromium, expect } = createRequire(new URL('../console/', import.meta.url))('@playwright/test');
+const { chromium, expect } = createRequire(new URL('../../console/', import.meta.url))('@playwright/test');
 const timeout = 600_000;
 const browser = await chromium.launch({
   executablePath:
