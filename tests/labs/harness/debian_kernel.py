@@ -1,20 +1,27 @@
-"""Runs a command under Debian's kernel, in an emulated machine that has this machine's files and no network.
+"""Runs tests under Debian's kernel, in an emulated machine that has this machine's files and no network.
 
-The machine's writes stay in its memory, except those to one shared folder. Its subfolder `scratch` is a disk that ends with it.
+The machine's writes stay in its memory, except those to one shared folder. That folder's `scratch` is a disk that ends
+with the machine.
 """
 
-import os
 import re
 import shlex
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
-from labs.harness.errors import SetupError
+import pytest
+
+from labs.harness.errors import Failure, SetupError
+from labs.harness.paths import EVIDENCE, PROJECT, TOOLS
 from labs.harness.processes import run
 
+# What a test that uses this module needs.
+PACKAGES = ["qemu-system-x86", "busybox-static", "cpio"]
+KERNEL = TOOLS / "debian-kernel"
 # The kernel for clouds has no 9p.
-PACKAGE = "linux-image-amd64"
+KERNEL_PACKAGE = "linux-image-amd64"
 BOOT_MODULES = ("virtio_pci", "9pnet_virtio", "9p", "overlay", "virtio_blk", "crc32c_generic", "ext4", "loop")
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -39,14 +46,20 @@ ln -s /bin/busybox /new/run/modprobe
 echo /run/modprobe > /new/proc/sys/kernel/modprobe
 exec switch_root /new /bin/sh -c {script}
 """
+# With `-icount` the machine's clock follows its instructions, so a busy machine only slows it down.
+QEMU = (
+    "qemu-system-x86_64 -accel tcg,tb-size=1024 -icount 0 -cpu qemu64 -m 4096 "
+    "-no-reboot -nodefaults -display none -serial stdio -nic none"
+)
+KERNEL_OPTIONS = "console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off apparmor=0"
 
 
 def fetch_kernel(folder: Path) -> Path:
     """The folder of its modules. apt-get downloads it once."""
     if not list(folder.glob("lib/modules/*/modules.dep")):
-        found = re.search(r"Depends: (linux-image-\d\S+)", run("apt-cache", "depends", PACKAGE))
+        found = re.search(r"Depends: (linux-image-\d\S+)", run("apt-cache", "depends", KERNEL_PACKAGE))
         if not found:
-            raise SetupError(f"apt does not know {PACKAGE}; this test needs Debian")
+            raise SetupError(f"apt does not know {KERNEL_PACKAGE}; this test needs Debian")
         folder.mkdir(parents=True, exist_ok=True)
         run("env", "--chdir", folder, "apt-get", "download", found[1])
         (archive,) = folder.glob("*.deb")
@@ -58,84 +71,71 @@ def fetch_kernel(folder: Path) -> Path:
     return next(folder.glob("lib/modules/*"))
 
 
+def boot_modules(modules: Path) -> list[str]:
+    """The files of `BOOT_MODULES` and of all that they need, in the order of loading."""
+    needed: list[str] = []
+    for line in (modules / "modules.dep").read_text().splitlines():
+        # A line has a module, and then all that it needs, the most basic one last.
+        files = line.replace(":", "").split()
+        if Path(files[0]).name.partition(".")[0] in BOOT_MODULES:
+            needed += reversed(files)
+    return list(dict.fromkeys(needed))
+
+
 def pack_initramfs(modules: Path, shared: Path, script: str) -> Path:
     root = shared / "initramfs"
     packed = shared / "initramfs.cpio"
     for name in ("bin", "modules", "lower", "changes", "new"):
-        (root / name).mkdir(parents=True, exist_ok=True)
+        (root / name).mkdir(parents=True)
     shutil.copy("/bin/busybox", root / "bin")
-    # A line has a module, and then all that it needs, the most basic one last.
-    lines = (line.replace(":", "").split() for line in (modules / "modules.dep").read_text().splitlines())
-    needed = [
-        module for line in lines if Path(line[0]).name.partition(".")[0] in BOOT_MODULES for module in reversed(line)
-    ]
-    for number, module in enumerate(dict.fromkeys(needed)):
+    for number, module in enumerate(boot_modules(modules)):
         shutil.copy(modules / module, root / f"modules/{number:02}-{Path(module).name}")
-    (root / "init").write_text(
-        INIT.format(
-            shared=shlex.quote(str(shared)), modules=shlex.quote(str(modules.parent)), script=shlex.quote(script)
-        )
-    )
+    init = INIT.format(shared=quoted(shared), modules=quoted(modules.parent), script=quoted(script))
+    (root / "init").write_text(init)
     (root / "init").chmod(0o755)
     run("env", "--chdir", root, "sh", "-c", 'find . | cpio --quiet -o -H newc > "$0"', packed)
-    shutil.rmtree(root)
     return packed
 
 
-def run_under_debian(command: list[str], kernel: Path, shared: Path) -> int:
-    """Prints the command's output, and returns its exit code. `kernel` is the folder that keeps the download."""
-    (shared / "scratch").mkdir(parents=True, exist_ok=True)
+def quoted(word: object) -> str:
+    return shlex.quote(str(word))
+
+
+def run_under_debian(script: str, shared: Path) -> int:
+    """Prints the output of a shell script that begins in the checkout, and returns its exit code."""
+    (shared / "scratch").mkdir()
     disk = shared / "scratch.ext4"
     run("mkfs.ext4", "-q", "-F", disk, "8G")
-    modules = fetch_kernel(kernel).resolve()
+    modules = fetch_kernel(KERNEL).resolve()
     code = shared / "exit-code"
-    code.unlink(missing_ok=True)
-    script = f"""export PATH=/usr/sbin:/usr/bin HOME=/root
-        cd {shlex.quote(os.getcwd())}
-        {shlex.join(command)} </dev/null
-        echo $? > {shlex.quote(str(code))}
+    whole_script = f"""export PATH=/usr/sbin:/usr/bin HOME=/root
+        cd {quoted(PROJECT)}
+        sh -ec {quoted(script)} </dev/null
+        echo $? > {quoted(code)}
         busybox poweroff -f"""
-    packed = pack_initramfs(modules, shared, script)
-    # With `-icount` its clock follows its instructions, so a busy machine only slows it down.
-    subprocess.run(
-        [
-            "setpriv",
-            "--pdeathsig=KILL",
-            "qemu-system-x86_64",
-            "-accel",
-            "tcg,tb-size=1024",
-            "-icount",
-            "0",
-            "-cpu",
-            "qemu64",
-            "-m",
-            "4096",
-            "-no-reboot",
-            "-nodefaults",
-            "-display",
-            "none",
-            "-serial",
-            "stdio",
-            "-nic",
-            "none",
-            "-kernel",
-            str(kernel / f"boot/vmlinuz-{modules.name}"),
-            "-initrd",
-            str(packed),
-            "-append",
-            "console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off apparmor=0",
-            "-drive",
-            f"file={disk},format=raw,if=virtio,cache=unsafe",
-            "-virtfs",
-            "local,path=/,mount_tag=root,security_model=passthrough,readonly=on,multidevs=remap",
-            "-virtfs",
-            f"local,path={shared},mount_tag=shared,security_model=passthrough",
-        ],
-        stdin=subprocess.DEVNULL,
-        check=False,
-    )
-    packed.unlink()
-    disk.unlink()
+    command = ["setpriv", "--pdeathsig=KILL", *QEMU.split()]
+    command += ["-kernel", str(KERNEL / f"boot/vmlinuz-{modules.name}"), "-append", KERNEL_OPTIONS]
+    command += ["-initrd", str(pack_initramfs(modules, shared, whole_script))]
+    command += ["-drive", f"file={disk},format=raw,if=virtio,cache=unsafe"]
+    command += ["-virtfs", "local,path=/,mount_tag=root,security_model=passthrough,readonly=on,multidevs=remap"]
+    command += ["-virtfs", f"local,path={shared},mount_tag=shared,security_model=passthrough"]
+    subprocess.run(command, stdin=subprocess.DEVNULL, check=False)
     if not code.exists():
         raise SetupError("the emulated machine has ended before its command")
     return int(code.read_text())
+
+
+def run_tests_under_debian(config: pytest.Config, *selection: str, without_module: str | None = None) -> None:
+    """Runs the tests that these arguments of pytest select. The caller must not have a lab, which reaches no mirror."""
+    with tempfile.TemporaryDirectory(prefix="lab-", dir=config.option.dir) as folder:
+        shared = Path(folder).resolve()
+        evidence = shared / "evidence"
+        evidence.mkdir()
+        options = [f"--palisade={config.option.palisade.resolve()}", f"--dir={shared}/scratch", "--capture=no"]
+        lines = [f"mkdir -p {quoted(EVIDENCE)}", f"mount --bind {quoted(evidence)} {quoted(EVIDENCE)}"]
+        if without_module:
+            lines.append(f"find /usr/lib/modules -name '{without_module}.ko*' -delete")
+        lines.append(shlex.join(["scripts/lab.sh", *options, *selection]))
+        if run_under_debian("\n".join(lines), shared):
+            shutil.copytree(evidence, EVIDENCE, dirs_exist_ok=True)
+            raise Failure("a test has failed under Debian's kernel: see its output")
