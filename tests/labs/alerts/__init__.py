@@ -1,0 +1,1 @@
+"""Whether what Palisade shows and reports agrees with what phones find."""
