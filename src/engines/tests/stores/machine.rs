@@ -7,8 +7,8 @@ use std::process::Command;
 const INSIDE: &str = "PALISADE_TEST_INSIDE";
 /// A file system in memory that only this test sees.
 pub(crate) const SCRATCH: &str = "/mnt";
-/// Set in the emulated machine of `tests/labs/systems`. The kernel opens the file of a zpool outside
-/// the test's namespaces, so there the runner mounts [`SCRATCH`], once for each test.
+/// Set in the emulated machine of `tests/labs/systems`. The kernel opens the file of a zpool
+/// outside the test's namespaces, so there the runner mounts [`SCRATCH`], once for each test.
 const OPENZFS: &str = "PALISADE_OPENZFS";
 const PREPARE: &str = r#"{ [ -n "$PALISADE_OPENZFS" ] || mount -t tmpfs -o mode=755 test /mnt; } && mount -t tmpfs -o mode=755 test /run && mkdir /run/lock && ip link set lo up && exec "$@""#;
 const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/with-zfs.sh");
