@@ -1,6 +1,6 @@
-"""A full copy of a server beside `btrfs send | ncat`, and the time of a takeover.
+"""A full copy of a server beside `btrfs send | nc`, and the time of a takeover.
 
-Both copy between the same pools, over the same link, with TLS. Each copy reads a new snapshot, of which nothing is
+Both copy between the same pools, over the same link. Each copy reads a new snapshot, of which nothing is
 cached, and starts when the target is empty and both pools are at rest. Palisade's time is that of its task, which
 includes the snapshot and ends when the copy is on the disk. So netcat is timed with a sync of the target, and without.
 """
@@ -19,7 +19,7 @@ from labs.harness.paths import REFERENCE_GUEST
 
 pytestmark = [
     pytest.mark.bench(name="replication", rounds=3, peers=["btrfs-progs"]),
-    pytest.mark.needs(packages=["ncat"]),
+    pytest.mark.needs(packages=["netcat-openbsd"]),
     pytest.mark.minutes(2),
 ]
 
@@ -69,15 +69,15 @@ def copy_with_netcat(cluster: Cluster, server: str) -> Row:
     source, target = cluster.hosts
     snapshot = pool_of(source) / "plain"
     source.run("btrfs", "subvolume", "snapshot", "-r", volume_of(source, server), snapshot)
-    end = f"--ssl {target.address} {NETCAT_PORT}"
-    receive = f"ncat --listen --recv-only {end} | btrfs -q receive {pool_of(target)}"
+    end = f"{target.address} {NETCAT_PORT}"
+    receive = f"nc -dl {end} | btrfs -q receive {pool_of(target)}"
     receiver = subprocess.Popen(target.enter("sh", "-c", receive), stdin=subprocess.DEVNULL)
     wait("netcat listens", lambda: target.run("ss", "-Hltn", f"sport = {NETCAT_PORT}"))
     await_rest(cluster)
 
     watch = Stopwatch()
     busy = busy_seconds()
-    source.run("sh", "-c", f"btrfs -q send {snapshot} | ncat --send-only {end}")
+    source.run("sh", "-c", f"btrfs -q send {snapshot} | nc -N {end}")
     assert receiver.wait() == 0, "`btrfs receive` has failed"
     received = watch.seconds()
     target.run("sync", "--file-system", pool_of(target))
