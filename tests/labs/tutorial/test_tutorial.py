@@ -1,4 +1,4 @@
-"""All commands, answers and clicks come from docs/start.md. With PALISADE_PICTURES=1 its pictures are taken anew."""
+"""All commands, answers and clicks come from docs/start.md. With PALISADE_PICTURES=1 its pictures are taken again."""
 
 import re
 import time

@@ -34,7 +34,7 @@ class Outages:
 
     def collect(self, host: Host, place: str) -> None:
         """Call this after each step, since removing a server also removes its planned outages."""
-        # An open record is read anew.
+        # An open record is read again.
         self.records = {key: record for key, record in self.records.items() if key[0] != place or record["until"]}
         for outage in host.read("/outages?per=200")["items"]:
             if outage["server"] in self.probe.lines and seconds(outage["until"]) > self.since:
