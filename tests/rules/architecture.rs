@@ -75,7 +75,7 @@ const ALLOWED: &[(&str, &str)] = &[
         "simulation",
         "node log-format consensus projections engine-protocol",
     ),
-    ("fuzz", "calls engines projections sensors sip"),
+    ("fuzz", "calls engines log-format projections sensors sip"),
     (
         "cluster-tests",
         "actuators api api-types bench calls cli config console engines host log-format projections sensors sip traffic",

@@ -5,6 +5,11 @@
     clippy::disallowed_methods,
     reason = "tests are shells: they read and write files"
 )]
+#![expect(
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "a panic is how a target reports"
+)]
 
 mod authorization;
 mod datagram;

@@ -2,15 +2,16 @@
 //! `scripts/fuzz.sh` has the counters that guide it.
 
 #![no_main]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::expect_used,
+    reason = "a shell, whose command line and exit code belong to libFuzzer"
+)]
 
 use std::sync::LazyLock;
 
 use fuzz::{TARGETS, Target};
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "libFuzzer takes the command line"
-)]
 static TARGET: LazyLock<Target> = LazyLock::new(|| {
     let wanted = std::env::var("FUZZ_TARGET").unwrap_or_default();
     let (_, target) = TARGETS
