@@ -108,9 +108,9 @@ second_stage() {
     set_up test-hosts
     join
     build_console && compile || return
-    beside step 'labs' run_labs
     step 'the other tests on real hosts' scripts/nextest.sh group second-stage
-    join
+    # Each service of a lab has a session of its own, and so would starve the tests beside it.
+    step 'labs' run_labs
 }
 
 # Builds only what these tests need.
