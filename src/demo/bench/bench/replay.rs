@@ -52,13 +52,11 @@ pub(super) fn run(events: usize, rounds: usize) -> anyhow::Result<()> {
 
 /// Decodes and applies every entry, as a host does at its start.
 fn time_replay(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
-    let mut model = Model::default();
-    let mut views = ReadModels::default();
+    let mut state = ReadModels::default();
     let started = processor_time()?;
     for (index, (bytes, _)) in (1..).zip(log) {
         let envelope = Envelope::decode(bytes).context("decode an entry that was just encoded")?;
-        model.evolve(LogIndex::new(index), &envelope);
-        views.evolve(LogIndex::new(index), &envelope);
+        state.evolve(LogIndex::new(index), &envelope);
     }
     Ok(processor_time()?.saturating_sub(started))
 }
