@@ -140,12 +140,6 @@ fn start() -> (WireCluster, Systems) {
     connect_guests(&network);
     let systems = Systems::start(&network);
     let cluster = WireCluster::start_on(network, |text| text.replace("[sensor]\n", PROTECTS));
-    // The firewall's thread answers no self-test while it loads the fast path.
-    for place in cluster.places() {
-        wait_until("the fast path is loaded", || {
-            cluster.log(place).contains("state=fast path")
-        });
-    }
     (cluster, systems)
 }
 

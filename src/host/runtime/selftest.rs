@@ -47,7 +47,7 @@ use self::candidates::{Candidate, CandidateSources};
 use self::options_sender::OptionsSender;
 use self::rounds::TestActions;
 use self::watch::RequestCapture;
-use super::firewall::commands::FirewallHandle;
+use super::firewall::commands::{FirewallHandle, ProbeRefusal};
 use super::handle::HostHandle;
 use super::peer_request::PeerRequest;
 use super::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -450,26 +450,17 @@ impl TestActions for LiveActions {
         }
     }
 
-    async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String> {
+    async fn drop_source(&mut self, source: SocketAddr) -> Result<(), ProbeRefusal> {
         let firewall_handle = self.firewall_handle.clone();
-        flatten_join_result(
-            tokio::task::spawn_blocking(move || firewall_handle.probe(source, MAX_DROP_DURATION))
-                .await,
-        )
+        tokio::task::spawn_blocking(move || firewall_handle.probe(source, MAX_DROP_DURATION))
+            .await
+            .unwrap_or(Err(ProbeRefusal::Silent))
     }
 
-    async fn end_drop(&mut self, source: SocketAddr) -> Result<(), String> {
+    async fn end_drop(&mut self, source: SocketAddr) -> Result<(), ProbeRefusal> {
         let firewall_handle = self.firewall_handle.clone();
-        flatten_join_result(
-            tokio::task::spawn_blocking(move || firewall_handle.end_probe(source)).await,
-        )
+        tokio::task::spawn_blocking(move || firewall_handle.end_probe(source))
+            .await
+            .unwrap_or(Err(ProbeRefusal::Silent))
     }
-}
-
-fn flatten_join_result<E: ToString>(
-    joined: Result<Result<(), E>, tokio::task::JoinError>,
-) -> Result<(), String> {
-    joined
-        .map_err(|error| error.to_string())?
-        .map_err(|error| error.to_string())
 }

@@ -87,8 +87,9 @@ pub(crate) struct ProvisionalAtSystem {
     pub(crate) triggered_at: Option<Duration>,
 }
 
-/// How long a protection test waits for the thread, which may be busy converging large sets.
-const PROBE_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a protection test waits for the thread, which may be loading the fast path or
+/// converging large sets.
+const PROBE_REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why the firewall cannot drop the packets of a protection test.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -106,9 +107,22 @@ pub(crate) enum ProbeRefusal {
     /// The firewall cannot be opened or changed.
     #[error("the firewall fails: {0}")]
     Failing(String),
+    /// The kernel's set of tested ports is full.
+    #[error("too many tests run at once")]
+    Busy,
     /// The thread has ended, or did not answer in time.
     #[error("the firewall does not answer")]
     Silent,
+}
+
+impl ProbeRefusal {
+    /// Whether an attacker would not be dropped either. The other refusals say nothing about that.
+    pub(crate) fn shows_no_protection(&self) -> bool {
+        match self {
+            Self::SwitchedOff | Self::PanicOpen(_) | Self::Watching(_) | Self::Failing(_) => true,
+            Self::Busy | Self::Silent => false,
+        }
+    }
 }
 
 /// Sends commands to the firewall's thread.

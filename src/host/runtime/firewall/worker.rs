@@ -530,7 +530,7 @@ impl FirewallWorker {
         }
         match firewall.apply(&[change], now) {
             Ok(Applied { refused, .. }) if refused.is_empty() => Ok(()),
-            Ok(_) => Err(ProbeRefusal::Failing("too many tests at once".to_owned())),
+            Ok(_) => Err(ProbeRefusal::Busy),
             Err(error) => {
                 self.record_failure(&error);
                 Err(ProbeRefusal::Failing(format!("{error:#}")))

@@ -14,6 +14,8 @@ use log_format::event::TestOutcome;
 use node::wire::SystemAnswer;
 use projections::cluster::host_status::TestedSystem;
 
+use crate::runtime::firewall::commands::ProbeRefusal;
+
 /// The input and output of a test.
 pub(super) trait TestActions {
     /// Makes the tester send requests to these systems.
@@ -31,10 +33,10 @@ pub(super) trait TestActions {
     ) -> BTreeMap<u32, BTreeSet<SocketAddr>>;
 
     /// Drops a source in the kernel; an error says why not.
-    async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String>;
+    async fn drop_source(&mut self, source: SocketAddr) -> Result<(), ProbeRefusal>;
 
     /// Ends the drop.
-    async fn end_drop(&mut self, source: SocketAddr) -> Result<(), String>;
+    async fn end_drop(&mut self, source: SocketAddr) -> Result<(), ProbeRefusal>;
 }
 
 /// Tests systems; the results have the same order.
@@ -83,9 +85,14 @@ pub(super) async fn run_rounds(
     };
     // End the drops before anything can fail, since this host needs to reach the tester.
     let lift_error = lift_all(actions, &sources).await;
-    if let Some(reason) = refusal {
+    if let Some(refusal) = refusal {
+        anyhow::ensure!(
+            refusal.shows_no_protection(),
+            "{refusal}, so the protection is unknown; try again in a minute"
+        );
         for (number, _) in &remaining {
-            results.insert(*number, (Some(TestOutcome::Unprotected), reason.clone()));
+            let detail = refusal.to_string();
+            results.insert(*number, (Some(TestOutcome::Unprotected), detail));
         }
     }
     for answer in second_round?.iter().filter(|answer| answer.has_answered) {
@@ -105,7 +112,7 @@ pub(super) async fn run_rounds(
         let (outcome, detail) = match (answer.has_answered, &lift_error) {
             (true, _) => (TestOutcome::Passed, String::new()),
             (false, None) => (TestOutcome::SilentAfterwards, String::new()),
-            (false, Some(reason)) => (TestOutcome::SilentAfterwards, reason.clone()),
+            (false, Some(reason)) => (TestOutcome::SilentAfterwards, reason.to_string()),
         };
         results.insert(answer.number, (Some(outcome), detail));
     }
@@ -124,7 +131,7 @@ pub(super) async fn run_rounds(
 async fn drop_all(
     actions: &mut impl TestActions,
     sources: &BTreeSet<SocketAddr>,
-) -> Option<String> {
+) -> Option<ProbeRefusal> {
     for source in sources {
         if let Err(reason) = actions.drop_source(*source).await {
             return Some(reason);
@@ -137,7 +144,7 @@ async fn drop_all(
 async fn lift_all(
     actions: &mut impl TestActions,
     sources: &BTreeSet<SocketAddr>,
-) -> Option<String> {
+) -> Option<ProbeRefusal> {
     let mut first_error = None;
     for source in sources {
         first_error = first_error.or(actions.end_drop(*source).await.err());
@@ -167,7 +174,7 @@ mod tests {
 
     struct Fake {
         behaviours: Vec<Behaviour>,
-        kernel: Result<(), String>,
+        kernel: Result<(), ProbeRefusal>,
         dropped: BTreeSet<SocketAddr>,
         rounds: Vec<(u32, usize)>,
     }
@@ -223,13 +230,13 @@ mod tests {
                 .collect()
         }
 
-        async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String> {
+        async fn drop_source(&mut self, source: SocketAddr) -> Result<(), ProbeRefusal> {
             self.kernel.clone()?;
             self.dropped.insert(source);
             Ok(())
         }
 
-        async fn end_drop(&mut self, source: SocketAddr) -> Result<(), String> {
+        async fn end_drop(&mut self, source: SocketAddr) -> Result<(), ProbeRefusal> {
             self.dropped.remove(&source);
             Ok(())
         }
@@ -289,18 +296,33 @@ mod tests {
 
     #[tokio::test]
     async fn a_firewall_that_refuses_the_drop_counts_as_unprotected() {
-        let kernel = Err("this host only watches".to_owned());
+        let kernel = Err(ProbeRefusal::Watching("it is excluded".to_owned()));
         let mut fake = Fake {
             behaviours: vec![Behaviour::Protected],
             kernel,
             dropped: BTreeSet::new(),
             rounds: Vec::new(),
         };
-        let reason = "this host only watches".to_owned();
+        let reason = "this host only watches: it is excluded".to_owned();
         assert_eq!(
             outcomes(&mut fake).await,
             [(Some(TestOutcome::Unprotected), reason)]
         );
         assert_eq!(fake.rounds, [(1, 1)]);
+    }
+
+    #[tokio::test]
+    async fn a_firewall_that_is_silent_or_busy_gives_no_verdict() {
+        for refusal in [ProbeRefusal::Silent, ProbeRefusal::Busy] {
+            let mut fake = Fake {
+                behaviours: vec![Behaviour::Protected],
+                kernel: Err(refusal),
+                dropped: BTreeSet::new(),
+                rounds: Vec::new(),
+            };
+            let systems = [(0, "198.51.100.1:5060".parse().unwrap())];
+            let error = run_rounds(&mut fake, &systems).await.unwrap_err();
+            assert!(error.to_string().contains("the protection is unknown"));
+        }
     }
 }
