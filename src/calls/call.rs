@@ -142,6 +142,11 @@ impl Call {
         }
     }
 
+    /// Whether the system has challenged the caller, and nothing else has happened.
+    pub(crate) fn awaits_credentials(&self) -> bool {
+        matches!(&self.legs[..], [leg] if leg.is_inbound && leg.is_challenged())
+    }
+
     pub(crate) fn has_ended(&self) -> bool {
         self.legs.iter().all(|leg| leg.ended.is_some())
     }

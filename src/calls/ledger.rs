@@ -147,6 +147,9 @@ impl Ledger {
             }
             None => return None,
         };
+        if opens_leg {
+            self.join_early_continuation(number, signal);
+        }
         let call = self.calls.get_mut(&number)?;
         let peer = signal.hop.peer;
         let belongs_to = |leg: &Leg| {
@@ -183,15 +186,10 @@ impl Ledger {
             .accounts
             .account_of(first_message.hop.peer, &first_message.to)
             .unwrap_or(&first_message.to);
-        let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
         let existing_call = if first_message.is_peers_request() {
-            let later =
-                candidates.take_while(|(_, call)| first_message.hop.at < call.last_active_at);
-            later
-                .filter(|(_, call)| call.is_continuation_of_late_invite(first_message))
-                .map(|(number, _)| *number)
-                .min()
+            self.early_continuation_of(first_message)
         } else {
+            let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
             let likely = candidates.filter_map(|(number, call)| {
                 Some((
                     call.continuation_score(first_message, account)?,
@@ -210,6 +208,41 @@ impl Ledger {
         self.by_call_id
             .insert(first_message.call_id.clone(), number);
         number
+    }
+
+    /// The call that passes on a peer's INVITE, and was seen before it.
+    fn early_continuation_of(&self, invite: &Signal) -> Option<u64> {
+        self.calls
+            .iter()
+            .rev()
+            .take(MAX_CANDIDATES)
+            .take_while(|(_, call)| invite.hop.at < call.last_active_at)
+            .filter(|(_, call)| call.is_continuation_of_late_invite(invite))
+            .map(|(number, _)| *number)
+            .min()
+    }
+
+    /// Lets a challenged call take the legs that pass on its second INVITE. Their HEP report can
+    /// overtake that packet, and they would then count as a call that the system itself has begun.
+    fn join_early_continuation(&mut self, number: u64, invite: &Signal) {
+        if !self
+            .calls
+            .get(&number)
+            .is_some_and(Call::awaits_credentials)
+        {
+            return;
+        }
+        let continuation = self
+            .early_continuation_of(invite)
+            .and_then(|other| self.calls.remove(&other));
+        let (Some(continuation), Some(call)) = (continuation, self.calls.get_mut(&number)) else {
+            return;
+        };
+        for leg in &continuation.legs {
+            self.by_call_id.insert(leg.call_id.clone(), number);
+        }
+        call.last_active_at = call.last_active_at.max(continuation.last_active_at);
+        call.legs.extend(continuation.legs);
     }
 
     /// Closes an eighth of the calls, and records them in their present state.

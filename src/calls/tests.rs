@@ -545,6 +545,35 @@ fn a_call_begins_with_its_caller_although_his_invite_was_held_back() {
     }
 }
 
+#[test]
+fn a_reported_leg_that_overtakes_the_callers_credentials_is_of_his_call() {
+    let open_calls = |credentials_at: u64| {
+        let mut ledger = Ledger::default();
+        for (millis, peer, is_sent, start, cseq, transport) in [
+            (0, PHONE, false, "INVITE", 1, Transport::Udp),
+            (1, PHONE, true, "401", 1, Transport::Udp),
+            (10, CARRIER, true, "INVITE", 1, Transport::Reported),
+            (credentials_at, PHONE, false, "INVITE", 2, Transport::Udp),
+            (200, CARRIER, false, "180", 1, Transport::Reported),
+        ] {
+            let hop = Hop {
+                at: at(millis),
+                system: end(SYSTEM, 5060),
+                peer: end(peer, 5060),
+                is_sent,
+                transport,
+            };
+            let bytes = message(start, &format!("{cseq} INVITE"), peer, "");
+            ledger.take(Signal::read(&bytes, hop).unwrap());
+        }
+        let directions = |call: CallRecord| Vec::from_iter(call.legs.iter().map(|leg| leg.inbound));
+        Vec::from_iter(ledger.open_calls(at(300)).map(directions))
+    };
+    assert_eq!(open_calls(8), [[true, false]]);
+    // A leg that began before the credentials came cannot pass them on.
+    assert_eq!(open_calls(12).len(), 2);
+}
+
 /// Requests with their responses, a second apart, each seen by two sensors. Every second one has
 /// credentials.
 fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
