@@ -5,6 +5,18 @@ use std::path::Path;
 use super::TARGETS;
 
 const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/corpus");
+/// These parsers know many kinds of message, so their corpora need more inputs.
+const OF_SENSORS: [&str; 9] = [
+    "dns",
+    "hep",
+    "mmdb",
+    "packet",
+    "reassembly",
+    "records",
+    "stream",
+    "tftp",
+    "websocket",
+];
 
 fn inputs(target: &str) -> Vec<Vec<u8>> {
     let files = fs::read_dir(Path::new(CORPUS).join(target)).unwrap();
@@ -27,10 +39,11 @@ fn each_corpus_has_its_target() {
 fn each_input_is_read_whole_and_cut() {
     for (name, target) in TARGETS {
         let inputs = inputs(name);
-        assert!(inputs.len() >= 3, "{name} has {} inputs", inputs.len());
+        let least = if OF_SENSORS.contains(&name) { 5 } else { 3 };
+        assert!(inputs.len() >= least, "{name} has {} inputs", inputs.len());
         for bytes in inputs {
             target(&bytes);
-            for end in (0..bytes.len()).step_by(bytes.len() / 40 + 1) {
+            for end in (0..bytes.len()).step_by(bytes.len() / 200 + 1) {
                 target(&bytes[..end]);
             }
         }
