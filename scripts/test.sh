@@ -110,7 +110,7 @@ second_stage() {
     build_console && compile || return
     step 'the other tests on real hosts' scripts/nextest.sh group second-stage
     # Each service of a lab has a session of its own, and so would starve the tests beside it.
-    step 'labs' run_labs
+    step 'labs' run_labs --numprocesses 3 --dist loadfile
 }
 
 # Builds only what these tests need.
