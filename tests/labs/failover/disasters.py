@@ -8,27 +8,14 @@ import subprocess
 import time
 from datetime import UTC, datetime
 
-from labs.harness import LEASE, Host, Lab, Row, run, wait
+from labs.failover.queries import alerts, holders_of_copies, remedies
+from labs.harness import LEASE, Host, Lab, run, wait
 from labs.harness.cluster import ADD_NETWORK
 from labs.harness.exchange import Customer, Exchange, voicemails_in
 from labs.harness.paths import REFERENCE_GUEST
 from labs.harness.probe import answering
 
 PASSWORD = "Qm4-rt8-Zp2w-restic"
-
-
-def alerts(host: Host, kind: str) -> list[Row]:
-    return [alert for alert in host.read("/alerts")["items"] if alert["kind"] == kind]
-
-
-def remedies(alert: Row) -> list[str]:
-    """The commands that an alert names."""
-    return re.findall("`palisade ([^`]*)`", alert["remedy"])
-
-
-def holders_of_copies(host: Host, server: str) -> set[str]:
-    points = host.read(f"/vps/{server}/points")["items"]
-    return {point["host"]["name"] for point in points if point["kind"] == "replica"}
 
 
 class Story:
@@ -153,11 +140,7 @@ class Story:
         self.h2.palisade("server remove bolt-pbx --yes")
         self.h2.palisade("backup restore bolt-pbx")
         self.check_service(self.h2, self.acme, self.bolt)
-        wait(
-            "acme-pbx is copied again without a person",
-            lambda: self.h3.name in holders_of_copies(self.h2, "acme-pbx"),
-            pause=1,
-        )
+        wait("the defaults copy acme-pbx", lambda: self.h3.name in holders_of_copies(self.h2, "acme-pbx"), pause=1)
 
     def lose(self, host: Host) -> None:
         """Its servers may be silent until the chapter has brought them back."""

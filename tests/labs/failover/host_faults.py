@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from labs.failover.trial import NETWORKS, SERVERS, Trial
+from labs.failover.trial import AHEAD, BEHIND, NETWORKS, SERVERS, Trial
 from labs.harness import GATEWAY, LEASE, Host, run, wait
 from labs.harness.cluster import HOSTS
 from labs.harness.host import ATTEMPTS
@@ -18,9 +18,8 @@ from labs.harness.switch import ip
 BALLAST = 32
 SLOW_RATE = "20mbit"
 SENT_BYTES = 2 << 20
-# Seconds by which clocks jump.
-AHEAD = 300
-BEHIND = -3600
+
+Step = Callable[[Trial], None]
 
 
 def power(trial: Trial) -> None:
@@ -107,20 +106,14 @@ def cut_off(trial: Trial) -> None:
         cut(trial)
 
 
-def freeze_serve(trial: Trial) -> None:
-    trial.source.signal("serve", signal.SIGSTOP)
+def send(number: signal.Signals, service: str) -> Step:
+    return lambda trial: trial.source.signal(service, number)
 
 
-def kill_serve(trial: Trial) -> None:
-    trial.source.signal("serve", signal.SIGKILL)
-
-
-def freeze_engines(trial: Trial) -> None:
-    trial.source.signal("engines", signal.SIGSTOP)
-
-
-def kill_engines(trial: Trial) -> None:
-    trial.source.signal("engines", signal.SIGKILL)
+freeze_serve = send(signal.SIGSTOP, "serve")
+kill_serve = send(signal.SIGKILL, "serve")
+freeze_engines = send(signal.SIGSTOP, "engines")
+kill_engines = send(signal.SIGKILL, "engines")
 
 
 def kill_agent(trial: Trial) -> None:
@@ -202,9 +195,6 @@ class Outcome(Enum):
     STAYS = auto()
 
 
-Step = Callable[[Trial], None]
-
-
 @dataclass(frozen=True)
 class Kind:
     steps: tuple[Step, ...]
@@ -213,9 +203,6 @@ class Kind:
     leaders: tuple[str, ...] = ("h1", "h2", "h3")
     # The networks on which the fault itself cuts the way from the phone outside to a server that stays.
     cuts_phone_on: tuple[str, ...] = ()
-
-    def needs_clocks(self) -> bool:
-        return clocks_apart in self.steps or clocks_ahead in self.steps
 
 
 def fatal(*steps: Step) -> Kind:

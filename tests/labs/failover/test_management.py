@@ -18,7 +18,7 @@ import pytest
 from labs.failover.management_faults import KINDS, SERVER, Fault
 from labs.harness import LEASE, Cluster, Lab, SetupError, wait
 from labs.harness.echo_call import EchoCall
-from labs.harness.ledger import Database, connect
+from labs.harness.ledger import PORT, Database, connect
 from labs.harness.paths import REFERENCE_GUEST
 from labs.harness.plain_container import QUIETEN, start_plain_container
 from labs.harness.probe import answering
@@ -27,7 +27,6 @@ from labs.harness.split_host import SplitHost
 pytestmark = pytest.mark.minutes(0.5)
 
 CONTAINER = "10.77.0.200"
-MARIADB = 3306
 # Seconds for which a fault lasts: a lease would have ended, and a failover begun.
 LASTS = LEASE + 5
 
@@ -38,7 +37,7 @@ class Customer(contextlib.ExitStack):
     def __init__(self, address: str) -> None:
         super().__init__()
         self.address = address
-        self.database = (address, MARIADB)
+        self.database = (address, PORT)
         self.acknowledged: list[int] = []
         self.starts: set[int] = set()
         connect(self.database).close()

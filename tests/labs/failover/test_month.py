@@ -18,6 +18,7 @@ import time
 import pytest
 
 from labs.failover.month.company import MANUAL, Company
+from labs.failover.month.script import NothingToDo
 from labs.failover.month.steps import KINDS
 from labs.harness import Lab, SetupError
 
@@ -26,34 +27,29 @@ EACH_KIND = """
     kill-host:bolt bring-back roll-back:acme kill-host:acme bring-back
     update:acme:good update:bolt:bad retarget:bolt move:acme retarget:bolt
     drain:acme restart-palisade drain:acme silence:bolt:suspend silence:bolt
-    lose-source:acme bring-back fail-back:home
+    lose-source bring-back fail-back:home
 """
 
 
-def take(company: Company, step: str) -> bool:
-    """Takes a step and checks all, unless the step has nothing to do now."""
-    script = company.script
-    if not KINDS[script.begin(step)].take(company):
-        script.take_back()
-        return False
-    print(f"{len(script.steps):3} {time.strftime('%T', time.gmtime())} {script.steps[-1]}", flush=True)
-    company.check()
-    return True
-
-
 def follow(company: Company, steps: str) -> None:
+    """Takes these steps, and checks all after each."""
+    script = company.script
     for step in steps.split():
-        if step.partition(":")[0] not in KINDS:
+        kind = script.begin(step)
+        if kind not in KINDS:
             raise SetupError(f"'{step}' is no step; choose among {', '.join(KINDS)}")
-        if not take(company, step):
-            raise SetupError(f"step {len(company.script.steps) + 1}, {step}, has nothing to do")
+        take, _ = KINDS[kind]
+        take(company)
+        print(f"{len(script.steps):3} {time.strftime('%T', time.gmtime())} {script.steps[-1]}", flush=True)
+        company.check()
 
 
 def close(company: Company) -> None:
     """Brings all hosts and servers back, and checks the month as a whole."""
     while company.off():
-        take(company, "bring-back")
-    take(company, "fail-back")
+        follow(company, "bring-back")
+    if company.at_site:
+        follow(company, "fail-back")
     for name in list(company.silent):
         company.do(company.silent.pop(name))
     company.check()
@@ -90,7 +86,10 @@ def test_the_phones_ring_all_through_a_drawn_month(lab: Lab, company: Company) -
     if "PALISADE_STEPS" in os.environ:
         follow(company, os.environ["PALISADE_STEPS"])
     else:
-        urn = [name for name, kind in KINDS.items() for _ in range(kind.weight)]
+        urn = [name for name, (_, weight) in KINDS.items() for _ in range(weight)]
         while len(company.script.steps) < lab.rounds(40, 40):
-            take(company, lab.random.choice(urn))
+            try:
+                follow(company, lab.random.choice(urn))
+            except NothingToDo:
+                company.script.take_back()
     close(company)

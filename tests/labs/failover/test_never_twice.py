@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from labs.failover.host_faults import AHEAD, KINDS, Kind, Outcome, cut
+from labs.failover.host_faults import KINDS, Kind, Outcome, clocks_ahead, clocks_apart, cut
 from labs.failover.trial import NETWORKS, SERVERS, Trial
 from labs.harness import Cluster, Lab, releases, wait
 from labs.harness.watcher import Twice
@@ -55,7 +55,7 @@ def chance(lab: Lab, network: str, fault: str) -> random.Random:
 
 def start_cluster(lab: Lab, kind: Kind) -> Cluster:
     cluster = Cluster(lab)
-    if kind.needs_clocks():
+    if clocks_apart in kind.steps or clocks_ahead in kind.steps:
         for host in cluster.hosts:
             host.fake_clock()
     cluster.start(has_network=False)
@@ -73,8 +73,6 @@ def expect_failover(trial: Trial, kind: Kind) -> None:
         probe.await_answer()
     time.sleep(OVERLAP)
 
-    if kind.needs_clocks():
-        trial.source.set_clock(AHEAD)
     trial.heal()
     wait("h1 stops its old servers", lambda: not trial.source.processes("registrar"))
     trial.cluster.settle()
@@ -105,8 +103,6 @@ def expect_no_failover(trial: Trial, kind: Kind, outcome: Outcome) -> None:
         time.sleep(QUIET)
         check()
 
-    if kind.needs_clocks():
-        trial.source.set_clock(AHEAD)
     trial.heal()
     wait("the log has all hosts as active", all_are_active)
     trial.cluster.copy_routinely()

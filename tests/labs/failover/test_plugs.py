@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from labs.failover.queries import copies, forecast, would_fail_over
 from labs.harness import TIMEOUT, Cluster, Host, Lab, mail, sip, wait
 from labs.harness.dialler import Dialler, Line
 from labs.harness.office import Office
@@ -27,17 +28,13 @@ QUIET = 100
 NO_ALARM = re.compile("Resolved|Servers Back After Takeover|Backups Lacking")
 
 
-def would_fail_over(cluster: Cluster) -> set[str]:
-    return {server for host in cluster.host.read("/readiness")["hosts"] for server in host["fail_over"]}
-
-
 def add_customer(cluster: Cluster, number: int) -> Line:
     """A customer with a phone in an office. Returns the line that calls that phone."""
     lab = cluster.lab
     name = f"customer{number}-pbx"
     began = time.monotonic()
     cluster.palisade(f"customer add customer{number} --template {TEMPLATE}")
-    wait(f"{name} would fail over", lambda: name in would_fail_over(cluster))
+    cluster.host.standby_of(name)
     copy = next(task for task in cluster.host.read("/vps-tasks")["items"] if task["kind"] == "replicate")
     print(f"{name} would fail over after {time.monotonic() - began:.1f} s; its copy took {copy['duration_ms']} ms")
 
@@ -48,8 +45,7 @@ def add_customer(cluster: Cluster, number: int) -> Line:
     script = f"cat >/etc/{TEMPLATE}/accounts && systemctl reload {TEMPLATE}"
     cluster.host.inside(name, "sh", "-c", script, stdin=accounts)
     office = lab.enter_context(Office(f"10.77.0.{240 + number}"))
-    phone = Baresip(lab.folder / f"phone-{name}", office, address)
-    lab.callback(phone.close)
+    phone = lab.enter_context(Baresip(lab.folder / f"phone-{name}", office, address))
     return Line(f"10.77.0.{210 + number}", address, phone.account)
 
 
@@ -63,22 +59,20 @@ def await_round(cluster: Cluster) -> None:
     since = datetime.now(UTC)
 
     def is_copied(name: str) -> bool:
-        points = cluster.host.read(f"/vps/{name}/points")["items"]
-        return any(point["kind"] == "replica" and datetime.fromisoformat(point["taken_at"]) > since for point in points)
+        return any(datetime.fromisoformat(copy["taken_at"]) > since for copy in copies(cluster.host, name))
 
     wait("the defaults copy every server again", lambda: all(map(is_copied, cluster.addresses)), CYCLE + TIMEOUT, 2)
     print(f"the defaults have copied every server {(datetime.now(UTC) - since).seconds} s after the phones rang")
 
 
-def forecast(cluster: Cluster, host: Host) -> dict[str, str]:
+def standbys(cluster: Cluster, host: Host) -> dict[str, str | None]:
     """Where each server of a host would go, once every server of the cluster would fail over."""
     cluster.settle()
-    wait("every server would fail over", lambda: would_fail_over(cluster) == set(cluster.addresses), pause=1)
-    [row] = [row for row in cluster.host.read("/readiness")["hosts"] if row["name"] == host.name]
-    return {server["name"]: server["to"]["name"] for server in row["servers"]}
+    wait("every server would fail over", lambda: would_fail_over(cluster.host) == set(cluster.addresses), pause=1)
+    return {server: standby for server, (_, standby) in forecast(cluster.host, host).items()}
 
 
-def await_places(cluster: Cluster, targets: dict[str, str]) -> None:
+def await_places(cluster: Cluster, targets: dict[str, str | None]) -> None:
     def places() -> dict[str, str]:
         running = [server for server in cluster.host.servers() if server["state"] == "running"]
         return {server["name"]: server["host"]["name"] for server in running}
@@ -88,7 +82,7 @@ def await_places(cluster: Cluster, targets: dict[str, str]) -> None:
 
 def pull_plug(cluster: Cluster, dialler: Dialler, mail_server: mail.MailServer, host: Host) -> None:
     probe = cluster.lab.probe
-    targets = forecast(cluster, host)
+    targets = standbys(cluster, host)
     print(f"mails before the death of {host.name}: {mail_server.new_subjects()}")
 
     died = time.monotonic()
@@ -111,7 +105,7 @@ def pull_plug(cluster: Cluster, dialler: Dialler, mail_server: mail.MailServer, 
 
 
 def shut_down(cluster: Cluster, dialler: Dialler, host: Host) -> None:
-    targets = forecast(cluster, host)
+    targets = standbys(cluster, host)
     for name in targets:
         host.inside(name, "tee", "/last", stdin="the last write")
     # The hosts of a lab have no systemd, which would say that the machine is stopping.

@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from labs.failover.disasters import CHAPTERS, Story, alerts, remedies
+from labs.failover.disasters import CHAPTERS, Story
+from labs.failover.queries import alerts, remedies
 from labs.harness import PROJECT, Lab, wait
 from labs.harness.exchange import Customer, Exchange, voicemails_in
 from labs.harness.paths import REFERENCE_GUEST

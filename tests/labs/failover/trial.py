@@ -2,7 +2,8 @@
 
 import time
 
-from labs.harness import GATEWAY, LEASE, Cluster, Failure, Host, SetupError, wait
+from labs.failover.queries import copies
+from labs.harness import GATEWAY, LEASE, Cluster, Failure, Host, wait
 from labs.harness.cluster import ADD_NETWORK
 from labs.harness.probe import answering
 from labs.harness.providers import start_bgp
@@ -10,6 +11,9 @@ from labs.harness.switch import GATEWAY_MAC, ip
 from labs.harness.watcher import Watcher
 
 SERVERS = ("pbx1", "pbx2")
+# Seconds by which clocks jump.
+AHEAD = 300
+BEHIND = -3600
 # The prefix of the servers' addresses on each kind of network.
 NETWORKS = {"switch": "10.77.0.", "routed": "203.0.113.", "spanning": "10.1.0."}
 
@@ -58,9 +62,7 @@ class Trial:
             self.route_through_bystander()
         self.await_home()
         self.guests = sorted(self.source.processes("registrar"))
-        if len(self.guests) != len(SERVERS):
-            raise SetupError(f"h1 has {len(self.guests)} registrars")
-        self.excuse_unanswered()
+        assert len(self.guests) == len(SERVERS)
 
     def pin_neighbours(self) -> None:
         """A host whose ARP is not answered would keep its servers' packets from the watcher."""
@@ -80,9 +82,7 @@ class Trial:
         self.excused = self.watcher.unanswered()
 
     def target_of(self, server: str) -> Host:
-        points = self.source.read(f"/vps/{server}/points")["items"]
-        replicas = [point for point in points if point["kind"] == "replica"]
-        newest = max(replicas, key=lambda point: point["taken_at"])
+        newest = max(copies(self.source, server), key=lambda copy: copy["taken_at"])
         return self.cluster.named(newest["host"]["name"])
 
     def all_answer(self) -> bool:
@@ -110,6 +110,9 @@ class Trial:
             self.await_silence()
 
     def heal(self) -> None:
+        # Only a host with a false clock has an environment. Its clock joins those of the others.
+        if self.source.environment:
+            self.source.set_clock(AHEAD)
         self.cluster.heal()
 
     def check_that_servers_stay(self) -> None:

@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import threading
+import time
 
 from labs.harness.errors import Failure
 from labs.harness.host import Host
@@ -11,6 +12,7 @@ from labs.harness.waiting import TIMEOUT, wait
 # The path of a socket, or an address and a port.
 Endpoint = str | tuple[str, int]
 
+PORT = 3306
 UTF8 = b"\x21"
 QUERY = b"\x03"
 
@@ -50,19 +52,14 @@ class Database(contextlib.ExitStack):
 
 
 def connect(endpoint: Endpoint) -> Database:
-    errors: set[str] = set()
-
-    def attempt() -> Database | None:
+    end = time.monotonic() + 5 * TIMEOUT
+    while True:
         try:
             return Database(endpoint)
         except OSError as error:
-            errors.add(str(error))
-            return None
-
-    try:
-        return wait("MariaDB answers", attempt, 5 * TIMEOUT, pause=1)
-    except Failure as failure:
-        raise Failure(f"{failure}: {sorted(errors)}") from failure
+            if end < time.monotonic():
+                raise Failure(f"MariaDB does not answer at {endpoint}") from error
+        time.sleep(1)
 
 
 def local_socket(host: Host, server: str) -> str:
@@ -98,9 +95,6 @@ class Writer:
     def missing_at(self, address: str) -> int:
         """Stops, and counts the acknowledged rows that the database at this address lacks."""
         self.stop()
-        try:
-            with connect((address, 3306)) as database:
-                kept = database.number(f"SELECT COUNT(*) FROM ledger WHERE id <= {self.acknowledged}")
-        except OSError as error:
-            raise Failure(f"the rows cannot be read: {error}") from error
+        with connect((address, PORT)) as database:
+            kept = database.number(f"SELECT COUNT(*) FROM ledger WHERE id <= {self.acknowledged}")
         return self.acknowledged - kept

@@ -138,9 +138,7 @@ class Watcher:
     def __init__(self, hosts: list[Host], servers: list[Row], network: str = "switch") -> None:
         """`network` is the kind that the servers are on: "switch", "routed" or "spanning"."""
         self.links = [host.name for host in hosts]
-        numbers: set[int] = set()
-        if network == "spanning":
-            numbers = wait("the network has a tunnel", lambda: tunnel_numbers(hosts))
+        numbers = wait("the network has a tunnel", lambda: tunnel_numbers(hosts)) if network == "spanning" else set()
         self.requests: list[tuple[str, bytes]] = []
         for index, host in enumerate(hosts):
             for server in servers:
@@ -152,7 +150,6 @@ class Watcher:
         self.names = {socket.inet_aton(server["address"]): server["name"] for server in servers}
         self.names |= {mac_bytes(server["mac"]): server["name"] for server in servers}
         self.spans: dict[str, list[Span]] = {server["name"]: [] for server in servers}
-        self.frames = 0
         # How often each server was asked on the switch, and has answered.
         self.rounds = 0
         self.answers = Counter[str]()
@@ -194,6 +191,9 @@ class Watcher:
     def read_routes(self) -> None:
         with self.lock:
             for host in self.announcers:
+                # The process id of a host without power may belong to another machine by now.
+                if not host.machine:
+                    continue
                 for address in announced(host) & self.routes.keys():
                     add_sighting(self.routes[address], host.name, time.time())
 
@@ -203,7 +203,6 @@ class Watcher:
         # A link that was deleted before its frame is read has no name. Only a power cut does that.
         if not name or link not in self.links:
             return
-        self.frames += 1
         self.answers[name] += frame[:6] == OWN_MAC
         add_sighting(self.spans[name], link, at)
 
@@ -240,7 +239,7 @@ class Watcher:
             if not links:
                 raise SetupError(f"the watcher has seen nothing of {name}")
             if len(set(links)) < len(links):
-                began = time.strftime("%H:%M:%S", time.gmtime(spans[1].first))
+                began = time.strftime("%T", time.gmtime(spans[1].first))
                 findings.append(
                     f"{name} changed {len(links) - 1} times between {' and '.join(sorted(set(links)))}, "
                     f"from {began} UTC for {spans[-1].first - spans[1].first:.2f} s"

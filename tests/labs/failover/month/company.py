@@ -7,8 +7,9 @@ from labs.failover.month.addresses import AddressWatcher, give_floating_address
 from labs.failover.month.follower import Follower
 from labs.failover.month.ports import check_closed, close_ports
 from labs.failover.month.records import Outages, trace_moves
-from labs.failover.month.script import Script
-from labs.harness import TIMEOUT, Failure, Host, Lab, Row, wait
+from labs.failover.month.script import Script, only_if
+from labs.failover.queries import alerts, remedies
+from labs.harness import TIMEOUT, Failure, Host, Lab, wait
 from labs.harness.ceph import Ceph, CephClient
 from labs.harness.exchange import NOTICES_WITHIN, WAKES_WITHIN, Customer, Exchange, voicemails_in
 from labs.harness.paths import REFERENCE_GUEST
@@ -90,23 +91,17 @@ class Company:
     def is_shared(self, customer: Customer) -> bool:
         return bool(self.host.server(customer.server).get("shared_with"))
 
-    def points_of(self, customer: Customer) -> list[Row]:
-        return self.host.read(f"/vps/{customer.server}/points?per=200")["items"]
-
-    def alerts(self, kind: str) -> list[Row]:
-        return [alert for alert in self.host.read("/alerts")["items"] if alert["kind"] == kind]
-
     def running_at_source(self) -> list[Customer]:
         return [customer for customer in self.customers if customer.name not in {*self.at_site, *self.silent}]
 
-    def choose_customer(self) -> Customer | None:
+    def choose_customer(self) -> Customer:
         """One whose server runs at the source."""
-        running = self.running_at_source()
-        return self.script.choose_by_name(running) if running and self.has_source() else None
+        only_if(self.has_source())
+        return self.script.choose_by_name(self.running_at_source())
 
-    def choose_host(self, other_than: Host | None = None) -> Host | None:
+    def choose_host(self, other_than: Host | None = None) -> Host:
         others = [host for host in self.hosts if host.machine and host not in (other_than, self.drained)]
-        return self.script.choose_by_name(others) if others else None
+        return self.script.choose_by_name(others)
 
     def is_at_rest(self) -> bool:
         is_active = {host["name"]: host["status"] == "active" for host in self.host.read("/cluster")["hosts"]}
@@ -185,10 +180,7 @@ class Company:
                 follower.compare()
 
     def check_records(self) -> None:
-        def all_have_ended() -> bool:
-            return all(outage["until"] for outage in self.host.read("/outages")["items"])
-
-        wait("the last outages end", all_have_ended, pause=1)
+        wait("the outages end", lambda: all(outage["until"] for outage in self.host.read("/outages")["items"]), pause=1)
         self.outages.collect(self.host, "source")
         self.outages.judge()
         for customer in self.customers:
@@ -202,7 +194,6 @@ class Company:
         total = sum(len(customer.voicemails) for customer in self.customers)
         print(f"{len(missing)} of {total} voicemails are not in their servers")
         self.settle()
-        while alerts := self.alerts("left-behind"):
-            remedy = alerts[0]["remedy"].split("`")[1]
-            missing -= self.voicemails_in_point(remedy.removeprefix("palisade "))
+        while left_behind := alerts(self.host, "left-behind"):
+            missing -= self.voicemails_in_point(remedies(left_behind[0])[0])
         assert not missing, "these voicemails are in no server, and in nothing that an alert has named"

@@ -3,18 +3,15 @@
 import time
 
 from labs.failover.month.company import MANUAL, Company
+from labs.failover.month.script import only_if
+from labs.failover.queries import Fate, alerts, forecast, holders_of_copies, would_fail_over
 from labs.harness import Host, wait
 from labs.harness.exchange import Customer
 
-# What becomes of a server, and the host to which it fails over.
-Fate = tuple[str, str | None]
 
-
-def kill_host(company: Company) -> bool:
-    customer = None if company.off() else company.choose_customer()
-    if not customer:
-        return False
-    dead = company.host_of(customer)
+def kill_host(company: Company) -> None:
+    only_if(not company.off())
+    dead = company.host_of(company.choose_customer())
     # The backups are on h3. Without them, a server needs the copy that may be on its way.
     can_restore = dead.name != "h3" and not company.drained and not company.has_copy
     residents = [resident for resident in company.running_at_source() if company.host_of(resident) is dead]
@@ -30,11 +27,12 @@ def kill_host(company: Company) -> bool:
         # Asterisk does not sync a voicemail.
         company.host.inside(server, "sync", "--file-system", "/")
 
-    forecasts = [forecast(company, dead)]
+    survivor = next(host for host in company.hosts if host is not dead)
+    forecasts = [forecast(survivor, dead)]
     with company.lab.probe.allowing_silence(*(resident.server for resident in residents)):
         dead.power_off()
         # A copy may have ended between the query and the host's death.
-        forecasts.append(forecast(company, dead))
+        forecasts.append(forecast(survivor, dead))
         company.settle()
 
     for resident in residents:
@@ -52,37 +50,23 @@ def kill_host(company: Company) -> bool:
     for server in shared:
         company.settle()
         assert company.host.inside(server, "cat", "/newest") == newest, f"{server} has lost a write to a shared pool"
-    return True
 
 
 def await_protection(host: Host, server: str) -> None:
     """Whatever the steps before have done, the defaults must make the server ready for a failover again."""
 
     def is_protected() -> bool:
-        readiness = host.read("/readiness")
-        would_fail_over = any(server in row["fail_over"] for row in readiness["hosts"])
-        would_be_held = any(gap["kind"] == "held" and server in gap["servers"] for gap in readiness["gaps"])
-        return would_fail_over or would_be_held
+        held = [gap for gap in host.read("/readiness")["gaps"] if gap["kind"] == "held"]
+        return server in would_fail_over(host) or any(server in gap["servers"] for gap in held)
 
     wait(f"the defaults protect {server}", is_protected, pause=1)
-
-
-def forecast(company: Company, host: Host) -> dict[str, Fate]:
-    """What `readiness` predicts for each server of a host."""
-    other = next(candidate for candidate in company.hosts if candidate is not host)
-    [row] = [row for row in other.read("/readiness")["hosts"] if row["name"] == host.name]
-    return {
-        server["name"]: (server["fate"], server["to"]["name"] if server["fate"] == "fails_over" else None)
-        for server in row["servers"]
-    }
 
 
 def fate_of(company: Company, customer: Customer, dead: Host) -> Fate:
     host = company.host_of(customer)
     if host is not dead:
         return "fails_over", host.name
-    replicas = [point for point in company.points_of(customer) if point["kind"] == "replica"]
-    has_copy = company.is_shared(customer) or any(point["host"]["name"] != dead.name for point in replicas)
+    has_copy = company.is_shared(customer) or holders_of_copies(company.host, customer.server) - {dead.name}
     return "needs_person" if has_copy else "no_copy", None
 
 
@@ -91,7 +75,7 @@ def is_held(company: Company, customer: Customer, dead: Host) -> bool:
 
     def is_reported() -> bool:
         failover = company.host.server(customer.server)["failover"] or {}
-        return failover.get("reason") == "repeated" and bool(company.alerts("failover-held"))
+        return failover.get("reason") == "repeated" and bool(alerts(company.host, "failover-held"))
 
     wait(f"{customer.server} fails over", lambda: company.host_of(customer) is not dead or is_reported(), pause=1)
     return company.host_of(customer) is dead

@@ -13,6 +13,15 @@ Choice = TypeVar("Choice")
 Named = TypeVar("Named", Host, Customer)
 
 
+class NothingToDo(SetupError):
+    """The step that has begun last makes no sense in the company's present state."""
+
+
+def only_if(condition: object) -> None:
+    if not condition:
+        raise NothingToDo("the last step of steps.log has nothing to do")
+
+
 class Script:
     """The steps so far are in steps.log."""
 
@@ -35,6 +44,7 @@ class Script:
 
     def choose(self, among: dict[str, Choice]) -> Choice:
         """The step's next choice. One that it does not name is drawn."""
+        only_if(among)
         word = self.given_choices.pop(0) if self.given_choices else self.chance.choice(list(among))
         if word not in among:
             raise SetupError(f"step {len(self.steps)} cannot choose '{word}' now, only {' or '.join(among)}")

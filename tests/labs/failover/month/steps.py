@@ -1,57 +1,45 @@
-"""The kinds of steps of a month. Each returns whether it had something to do."""
+"""The kinds of steps of a month."""
 
 import re
 import signal
-from collections.abc import Callable
-from typing import NamedTuple
 
 import pytest
 
 from labs.failover.month.company import MANUAL, Company
 from labs.failover.month.death import kill_host
+from labs.failover.month.script import only_if
+from labs.failover.queries import alerts, points
 from labs.harness import Failure, wait
 from labs.harness.exchange import Customer, voicemails_in
 
 
-def run_jobs(company: Company) -> bool:
-    if company.off() or len(company.at_site) == len(company.customers):
-        return False
+def run_jobs(company: Company) -> None:
+    only_if(not company.off() and len(company.at_site) < len(company.customers))
     company.run_jobs()
-    return True
 
 
-def move(company: Company) -> bool:
+def move(company: Company) -> None:
     customer = company.choose_customer()
-    if not customer:
-        return False
     target = company.choose_host(other_than=company.host_of(customer))
-    if not target:
-        return False
     company.interrupt(customer, f"server move {customer.server} --to {target.name}")
-    return True
 
 
-def drain(company: Company) -> bool:
+def drain(company: Company) -> None:
     """Drains a customer's host, or ends the drain."""
-    customer = None if company.off() else company.choose_customer()
-    if not customer:
-        return False
+    only_if(not company.off())
+    customer = company.choose_customer()
     if company.drained:
         company.undrain()
-        return True
+        return
     company.drained = company.host_of(customer)
     with company.lab.probe.allowing_silence():
         company.do(f"host drain {company.drained.name} --deadline 1s")
-    return True
 
 
-def retarget(company: Company) -> bool:
+def retarget(company: Company) -> None:
     customer = company.choose_customer()
-    if not customer or customer.name != MANUAL:
-        return False
+    only_if(customer.name == MANUAL)
     target = company.choose_host(other_than=company.host_of(customer))
-    if not target:
-        return False
     job = customer.name
     option = f"--to {target.name}  # Only a job of one's own has a target to change."
     if job in company.with_own_job:
@@ -60,35 +48,31 @@ def retarget(company: Company) -> bool:
         company.do(f"replication add {job} --customer {customer.name} --every 24h --no-measure {option}")
         company.do(f"replication run {job}")
         company.with_own_job.add(job)
-    return True
 
 
-def roll_back(company: Company) -> bool:
+def roll_back(company: Company) -> None:
     """Takes a snapshot, or goes back to the one before."""
-    customer = None if company.off() else company.choose_customer()
-    if not customer:
-        return False
+    only_if(not company.off())
+    customer = company.choose_customer()
     server = customer.server
     label = company.snapshots.pop(customer.name, None)
     if not label:
         label = f"s{len(company.script.steps)}"
         company.do(f"server snapshot {server} {label}")
         company.snapshots[customer.name] = label
-        return True
+        return
     had = voicemails_in(company.host, server)
     output = company.interrupt(customer, f"server rollback {server} {label} --yes")
     [kept] = set(re.findall(r"before-rollback-\d+", output))
-    [point] = [point["id"] for point in company.points_of(customer) if point["keeper"] == kept]
+    [point] = [point["id"] for point in points(company.host, server) if point["keeper"] == kept]
     assert had <= company.voicemails_in_point(f"backup restore {point} --as {server}-old --isolated")
     customer.voicemails -= had - voicemails_in(company.host, server)
-    return True
 
 
-def update(company: Company) -> bool:
+def update(company: Company) -> None:
     """A good update, or one whose command fails."""
-    customer = None if company.off() else company.choose_customer()
-    if not customer:
-        return False
+    only_if(not company.off())
+    customer = company.choose_customer()
     is_good = company.script.choose({"good": True, "bad": False})
     with company.lab.probe.allowing_silence(customer.server):
         if is_good:
@@ -96,18 +80,16 @@ def update(company: Company) -> bool:
         else:
             with pytest.raises(Failure, match="was rolled back"):
                 company.do(f"server update {customer.server} -- rm /usr/sbin/asterisk /absent")
-    return True
 
 
-def copy(company: Company) -> bool:
+def copy(company: Company) -> None:
     """Makes a second server from a customer's data, or removes that again."""
-    customer = None if company.off() or company.drained else company.choose_customer()
-    if not customer:
-        return False
+    only_if(not company.off() and not company.drained)
+    customer = company.choose_customer()
     if company.has_copy:
         company.do("server remove trial --yes")
         company.has_copy = False
-        return True
+        return
     ways = {"clone": f"server clone {customer.server} trial", "restore": f"backup restore {customer.server} --as trial"}
     company.do(company.script.choose(ways))
     company.do("server set trial --exclude-from-backup always")
@@ -119,22 +101,18 @@ def copy(company: Company) -> bool:
         return "Unregistered" in registrations or "Rejected" in registrations
 
     wait("the copy tries to register", has_tried, pause=1)
-    assert company.alerts("trunks-off"), "no alert says that the copy's trunks are off"
-    return True
+    assert alerts(company.host, "trunks-off"), "no alert says that the copy's trunks are off"
 
 
-def silence(company: Company) -> bool:
+def silence(company: Company) -> None:
     """Stops a server or suspends its customer, or ends that."""
-    if not company.has_source():
-        return False
+    only_if(company.has_source())
     customer = company.script.choose_by_name(company.customers)
-    if customer.name not in company.silent:
+    if customer.name in company.silent:
+        only_if(customer.name in company.at_site or company.host_of(customer).machine)
+        company.do(company.silent.pop(customer.name))
+    else:
         stop(company, customer)
-        return True
-    if customer.name not in company.at_site and not company.host_of(customer).machine:
-        return False
-    company.do(company.silent.pop(customer.name))
-    return True
 
 
 def stop(company: Company, customer: Customer) -> None:
@@ -151,29 +129,23 @@ def stop(company: Company, customer: Customer) -> None:
         wait(f"{customer.server} stops", lambda: owner.server(customer.server)["state"] == "stopped", pause=1)
 
 
-def restart_palisade(company: Company) -> bool:
-    if company.off():
-        return False
+def restart_palisade(company: Company) -> None:
+    only_if(not company.off())
     host = company.script.choose_by_name(company.hosts)
     host.signal("serve", signal.SIGKILL)
     host.start("serve")
-    return True
 
 
-def bring_back(company: Company) -> bool:
+def bring_back(company: Company) -> None:
     """One host boots, or two if the source is off."""
-    if not company.off():
-        return False
     company.script.choose_by_name(company.off()).power_on()
     while not company.has_source():
         company.script.choose_by_name(company.off()).power_on()
     company.settle()
-    return True
 
 
-def lose_source(company: Company) -> bool:
-    if company.off() or company.at_site or company.has_copy or not company.choose_customer():
-        return False
+def lose_source(company: Company) -> None:
+    only_if(not company.off() and not company.at_site and not company.has_copy and company.running_at_source())
     company.run_jobs()
     with company.lab.probe.allowing_silence():
         for host in company.hosts:
@@ -181,41 +153,33 @@ def lose_source(company: Company) -> bool:
     company.site.palisade("site takeover main --all --i-know-the-source-is-off")
     company.at_site = {customer.name for customer in company.running_at_source()}
     company.unwoken |= company.at_site
-    return True
 
 
-def fail_back(company: Company) -> bool:
-    if not company.at_site or not company.has_source():
-        return False
-    target = company.choose_host() if company.script.choose({"home": False, "to": True}) else None
-    option = f"--to {target.name}" if target else ""
+def fail_back(company: Company) -> None:
+    only_if(company.at_site and company.has_source())
+    goes_home = company.script.choose({"home": True, "to": False})
+    option = "" if goes_home else f"--to {company.choose_host().name}"
     with company.lab.probe.allowing_silence():
         company.do(f"site failback offsite --all {option}")
     company.unwoken |= company.at_site
     company.at_site.clear()
     site = company.site
     wait("the site removes its servers", lambda: not site.servers() and not site.open_tasks(), pause=1)
-    return True
 
 
-class Kind(NamedTuple):
-    take: Callable[[Company], bool]
-    # How often it is drawn.
-    weight: int
-
-
+# Each kind of step, and how often it is drawn.
 KINDS = {
-    "run-jobs": Kind(run_jobs, 2),
-    "move": Kind(move, 2),
-    "drain": Kind(drain, 2),
-    "retarget": Kind(retarget, 1),
-    "roll-back": Kind(roll_back, 4),
-    "copy": Kind(copy, 2),
-    "silence": Kind(silence, 3),
-    "update": Kind(update, 2),
-    "restart-palisade": Kind(restart_palisade, 1),
-    "kill-host": Kind(kill_host, 4),
-    "bring-back": Kind(bring_back, 6),
-    "lose-source": Kind(lose_source, 2),
-    "fail-back": Kind(fail_back, 5),
+    "run-jobs": (run_jobs, 2),
+    "move": (move, 2),
+    "drain": (drain, 2),
+    "retarget": (retarget, 1),
+    "roll-back": (roll_back, 4),
+    "copy": (copy, 2),
+    "silence": (silence, 3),
+    "update": (update, 2),
+    "restart-palisade": (restart_palisade, 1),
+    "kill-host": (kill_host, 4),
+    "bring-back": (bring_back, 6),
+    "lose-source": (lose_source, 2),
+    "fail-back": (fail_back, 5),
 }
