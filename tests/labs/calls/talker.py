@@ -5,7 +5,7 @@ from collections.abc import Coroutine
 from typing import Any
 
 from labs.harness import sip
-from labs.harness.phone import Phone, method_of, provisional
+from labs.harness.phone import Phone, provisional
 
 # No call lasts longer, in seconds.
 LONGEST = 50
@@ -42,8 +42,8 @@ class Talker(Phone):
         self.audio.start(LONGEST)
         self.answered.set()
 
-    async def dial(self, number: str, **headers: str) -> int:
-        status = await super().dial(number, **headers)
+    async def dial(self, number: str, seconds: float | None = None, /, **headers: str) -> int:
+        status = await super().dial(number, seconds, **headers)
         if status == 200:
             self.begin_talk()
         return status
@@ -58,12 +58,10 @@ class Talker(Phone):
         if self.is_behind_nat:
             message.body = message.body.replace(self.address, BEHIND_NAT)
 
-    def acknowledge(self, invite: sip.Message, response: sip.Received) -> None:
-        send = self.send
-        if self.loses_acks and response.status == 200 and ";tag=" not in invite.headers["To"]:
-            self.send = lambda _: None
-        super().acknowledge(invite, response)
-        self.send = send
+    def confirm(self, invite: sip.Message) -> None:
+        is_within_call = ";tag=" in invite.headers["To"]
+        if is_within_call or not self.loses_acks:
+            super().confirm(invite)
 
     def receive(self, message: sip.Received) -> None:
         if self.manner == "is unplugged" and not message.status:
@@ -74,9 +72,9 @@ class Talker(Phone):
         super().receive(message)
 
     def respond(self, request: sip.Received) -> sip.Message:
-        if method_of(request) == "CANCEL" and self.untaken:
+        if request.method == "CANCEL" and self.untaken:
             self.send(sip.Message("SIP/2.0 487 Request Terminated", self.untaken.headers))
-        if method_of(request) != "INVITE" or request.tag():
+        if request.method != "INVITE" or request.tag():
             return super().respond(request)
         is_first_call = not self.rung.is_set()
         self.rung.set()
@@ -93,7 +91,7 @@ class Talker(Phone):
         if self.manner == "early media":
             self.audio.start(LONGEST)
             await asyncio.sleep(EARLY_MEDIA)
-            self.responses[invite.fields["Call-ID"], invite.fields["CSeq"]] = answer
+            self.responses[invite.transaction()] = answer
             self.send(answer)
         self.begin_talk()
         for pause in REPETITIONS:

@@ -119,14 +119,14 @@ def test_a_foreign_callers_call_can_be_changed_while_his_number_cannot_be_called
     victim = victims[0]
     caller = victim.outside_caller("+25290123456", 101)
     victim.host.palisade(f"server set {victim.system.name} --trunks home")
-    with EventLoop() as loop, pytest.MonkeyPatch.context() as patch:
+    with EventLoop() as loop:
         loop.callback(victim.lift_restriction)
         loop.enter_async_context(caller.switched_on())
         assert loop.run(caller.dial(ECHO)) == 200
         time.sleep(REACTION)
 
         uris: list[str] = []
-        patch.setattr(caller, "receive", lambda message: uris.append(message.text.split()[1]))
+        caller.line.listener = lambda message: uris.append(message.text.split()[1])
         for number in (caller.account, "+25290654321"):
             line = f"INVITE sip:{number}@{caller.address}:{caller.port} SIP/2.0"
             victim.system.inside("bash", "-c", f"echo -n '{line}' >/dev/udp/{caller.address}/{caller.port}")

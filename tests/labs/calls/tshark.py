@@ -12,7 +12,7 @@ import pytest
 from labs.calls.checks import keep, note
 from labs.calls.system import FINAL_AFTER, System, output_of
 from labs.harness import Row, run
-from labs.harness.phone import in_uri
+from labs.harness.line import in_uri
 
 JITTER_WITHIN_MS = 0.1
 STREAM = re.compile(r"(\S+) +(\d+) +(\S+) +(\d+) (0x\w+) .*? (\d+) +(-?\d+) \(\S+\)(?: +\S+){5} +(\S+)")

@@ -55,8 +55,12 @@ def losses(chance: random.Random, seconds: int, percent: float, burst: int = 1) 
     return {start + step for start in starts for step in range(burst)}
 
 
+def family_of(address: str) -> socket.AddressFamily:
+    return socket.AF_INET6 if ":" in address else socket.AF_INET
+
+
 def bound(address: str, port: int) -> socket.socket:
-    made = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
+    made = socket.socket(family_of(address), socket.SOCK_DGRAM)
     try:
         made.bind((address, port))
     except OSError:

@@ -5,21 +5,22 @@ import contextlib
 import functools
 import ssl
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from pathlib import Path
 
 from labs.harness import audio, sip
 from labs.harness.event_loop import EventLoop
-from labs.harness.phone import PORTS, Phone, Send, messages_of, method_of, provisional, values
+from labs.harness.line import PORTS, Line
+from labs.harness.phone import REPEAT_AFTER, Phone, provisional
 from labs.harness.switch import add_address
 
 CARRIER = ("10.77.0.250", 5060)
-# Seconds for which it grants a registration.
-EXPIRES = 20
 # Seconds after which it gives a call up: without any response, and in all.
 UNHEARD = 2
 GIVES_UP = 12
+
+Send = Callable[[sip.Message], object]
 
 
 @dataclass
@@ -36,7 +37,7 @@ class BilledCall:
         self.ended = self.ended or time.monotonic()
 
     def is_cancelled_by(self, cancel: sip.Received) -> bool:
-        return not self.answered and values(cancel, "Via") == values(self.invite, "Via")
+        return not self.answered and cancel.values("Via") == self.invite.values("Via")
 
     def is_ended_by(self, bye: sip.Received) -> bool:
         """A real carrier goes on billing unless the tags, the sequence number and the URI fit the dialog."""
@@ -56,16 +57,22 @@ def user_of(uri: str) -> str:
     return uri.partition(":")[2].partition("@")[0]
 
 
+def challenge(request: sip.Received) -> sip.Message:
+    response = sip.response("401 Unauthorized", request.fields)
+    response.headers["WWW-Authenticate"] = f'Digest realm="carrier", nonce="{sip.token()}"'
+    return response
+
+
 class Caller(Phone):
     """Someone who calls through the carrier, and so from its port."""
 
-    def __init__(self, carrier: "Carrier", system: tuple[str, int], number: str) -> None:
-        super().__init__(system[0], number, carrier.address, password=None)
-        self.to_system = functools.partial(carrier.send_to, system)
+    def __init__(self, line: Line, system: str, number: str) -> None:
+        super().__init__(system, number, line.source[0], password=None)
+        self.line = line
         self.has_response = asyncio.Event()
 
-    async def connect(self, undo: contextlib.ExitStack) -> Send:
-        return self.to_system
+    async def connect(self, undo: contextlib.ExitStack) -> Line:
+        return self.line
 
     def receive(self, message: sip.Received) -> None:
         self.has_response.set()
@@ -82,8 +89,11 @@ class Carrier(EventLoop):
         # Seconds before it answers a call, and the status with which it refuses each method.
         self.rings = 0.0
         self.refusals: dict[str, str] = {}
+        # Seconds for which it grants a registration, and whether that needs credentials. It takes any password.
+        self.expires = 20
+        self.challenges = False
         # Where each number was registered last, and every address that has ever registered it.
-        self.contacts: dict[str, tuple[str, int]] = {}
+        self.contacts: dict[str, str] = {}
         self.registrants: dict[str, set[str]] = {}
         # The calls that it has taken, in their order.
         self.bill: list[BilledCall] = []
@@ -98,7 +108,7 @@ class Carrier(EventLoop):
 
     async def talk_to(self, number: str, caller_number: str) -> bool:
         call_id = sip.token()
-        caller = Caller(self, self.contacts[number], caller_number)
+        caller = Caller(self.line, self.contacts[number], caller_number)
         self.callers[call_id] = caller
         with contextlib.suppress(TimeoutError), contextlib.ExitStack() as undo:
             undo.callback(self.callers.pop, call_id)
@@ -113,11 +123,10 @@ class Carrier(EventLoop):
 
     @contextlib.asynccontextmanager
     async def serving(self, certificate: Path | None) -> AsyncIterator[None]:
-        loop = asyncio.get_running_loop()
         with contextlib.ExitStack() as undo:
-            self.wire = undo.enter_context(audio.bound(self.address, PORTS["udp"]))
-            loop.add_reader(self.wire, self.read_datagrams)
-            undo.callback(loop.remove_reader, self.wire)
+            self.line = undo.enter_context(Line(self.address, system="", port=PORTS["udp"]))
+            self.line.listener = self.read_datagram
+            self.line.pauses = (REPEAT_AFTER, REPEAT_AFTER)
             if certificate:
                 tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
                 tls.load_cert_chain(certificate)
@@ -127,31 +136,30 @@ class Carrier(EventLoop):
                     undo.callback(server.close)
             yield
 
-    def send_to(self, system: tuple[str, int], message: sip.Message) -> None:
-        audio.send(self.wire, bytes(message), system)
-
-    def read_datagrams(self) -> None:
-        for data in audio.waiting(self.wire):
-            message = sip.Received(data)
-            if "Via" in message.fields:
-                host, _, port = message.fields["Via"].split()[1].partition(";")[0].partition(":")
-                sender = (host, int(port or PORTS["udp"]))
-                self.receive(message, "udp", sender, functools.partial(self.send_to, sender))
+    def read_datagram(self, message: sip.Received) -> None:
+        if "Via" in message.fields:
+            host, _, port = message.fields["Via"].split()[1].partition(";")[0].partition(":")
+            sender = (host, int(port or PORTS["udp"]))
+            self.receive(message, "udp", host, lambda response: audio.send(self.line.socket, bytes(response), sender))
 
     async def read_stream(self, transport: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        sender = writer.get_extra_info("peername")
+        sender = writer.get_extra_info("peername")[0]
+        framer = sip.Framer()
         # asyncio would log the cancellation at the carrier's end as an error.
-        with contextlib.suppress(asyncio.CancelledError), contextlib.closing(writer):
-            async for message in messages_of(reader):
-                self.receive(message, transport, sender, lambda response: writer.write(bytes(response)))
+        with contextlib.suppress(asyncio.CancelledError, OSError), contextlib.closing(writer):
+            while data := await reader.read(65535):
+                for message in framer.feed(data):
+                    self.receive(message, transport, sender, lambda response: writer.write(bytes(response)))
 
-    def receive(self, message: sip.Received, transport: str, sender: tuple[str, int], send: Send) -> None:
+    def receive(self, message: sip.Received, transport: str, sender: str, send: Send) -> None:
         call_id = message.fields.get("Call-ID", "")
-        method = method_of(message)
+        method = message.method
         if call_id in self.callers:
             self.callers[call_id].receive(message)
         elif message.status or method == "ACK" or "CSeq" not in message.fields:
             return
+        elif method == "REGISTER" and self.challenges and "Authorization" not in message.fields:
+            send(challenge(message))
         elif method in self.refusals:
             send(sip.response(self.refusals[method], message.fields))
         elif method == "REGISTER":
@@ -163,12 +171,12 @@ class Carrier(EventLoop):
         else:
             send(sip.response("200 OK", message.fields))
 
-    def register(self, request: sip.Received, sender: tuple[str, int]) -> sip.Message:
+    def register(self, request: sip.Received, sender: str) -> sip.Message:
         number = user_of(request.fields["To"])
         self.contacts[number] = sender
-        self.registrants[number] = self.registrants.get(number, set()) | {sender[0]}
+        self.registrants[number] = self.registrants.get(number, set()) | {sender}
         response = sip.response("200 OK", request.fields)
-        response.headers |= {"Contact": request.fields.get("Contact", ""), "Expires": str(EXPIRES)}
+        response.headers |= {"Contact": request.fields.get("Contact", ""), "Expires": str(self.expires)}
         return response
 
     def ring(self, invite: sip.Received, transport: str, send: Send) -> None:
@@ -188,7 +196,7 @@ class Carrier(EventLoop):
         self.loop.call_later(self.rings, answer)
 
     def respond_within(self, call: BilledCall, request: sip.Received, send: Send) -> None:
-        method = method_of(request)
+        method = request.method
         response = sip.response("200 OK", request.fields)
         if method == "INVITE":
             response = call.final if call.answered else provisional("100 Trying", response)

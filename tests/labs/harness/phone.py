@@ -5,17 +5,17 @@ import contextlib
 import itertools
 import re
 import socket
-import ssl
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
+from typing import Self
 
 from labs.harness import sip
-from labs.harness.audio import Audio, Voice, bound, send, waiting
+from labs.harness.audio import Audio, Voice, family_of
 from labs.harness.errors import Failure
+from labs.harness.line import PORTS, Line
 
 # The number at which the templates and the reference guest play back what they hear.
 ECHO = "600"
-PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
 # The direction that answers each one of an offer.
 ANSWERS = {"sendrecv": "sendrecv", "sendonly": "recvonly", "recvonly": "sendonly", "inactive": "inactive"}
 CODECS = ("a=rtpmap:0 PCMU/8000", "a=rtpmap:101 telephone-event/8000")
@@ -26,44 +26,27 @@ T38 = (
     "a=T38FaxRateManagement:transferredTCF",
     "a=T38FaxUdpEC:t38UDPRedundancy",
 )
-# A request is sent this often, with this many seconds between, until it has a final response.
-REPEATS = 45
+# Seconds after which a request without a final response is a failure, and between its repetitions on an own line.
+GIVES_UP = 90
 REPEAT_AFTER = 2
-
-Send = Callable[[sip.Message], object]
-
-
-def in_uri(address: str) -> str:
-    return f"[{address}]" if ":" in address else address
 
 
 def source_for(system: str) -> str:
     """The address from which this network namespace reaches a system."""
-    with socket.socket(socket.AF_INET6 if ":" in system else socket.AF_INET, socket.SOCK_DGRAM) as wire:
-        wire.connect((system, 5060))
+    with socket.socket(family_of(system), socket.SOCK_DGRAM) as wire:
+        wire.connect((system, PORTS["udp"]))
         return wire.getsockname()[0]
 
 
-def method_of(request: sip.Received) -> str:
-    return request.text.partition(" ")[0]
-
-
-def values(message: sip.Received, name: str) -> list[str]:
-    """All headers of this name."""
-    return re.findall(rf"(?mi)^{name}: *(.*?)\r", message.text)
-
-
-async def messages_of(stream: asyncio.StreamReader) -> AsyncIterator[sip.Received]:
-    with contextlib.suppress(asyncio.IncompleteReadError, OSError):
-        while True:
-            # Empty lines between messages keep the connection alive.
-            head = (await stream.readuntil(b"\r\n\r\n")).lstrip()
-            body = await stream.readexactly(int(sip.Received(head).fields.get("Content-Length", 0)))
-            yield sip.Received(head + body)
-
-
 class Phone:
-    """It has one call at a time, and answers at once. Without a password it is one line of a carrier."""
+    """It has one call at a time, and answers at once. Without a password it is one line of a carrier.
+
+    `switched_on` gives it a line of its own, and audio. `Phone.on` makes one without audio on a line that exists.
+    Its requests return the final status. With `seconds`, they return 0 if a response takes longer than that.
+    """
+
+    line: Line
+    audio: Audio
 
     def __init__(self, system: str, account: str, address: str, password: str | None, port: int = 5060) -> None:
         """With the port 0 it takes a free one."""
@@ -76,16 +59,27 @@ class Phone:
         self.transport = "udp"
         self.voice = Voice()
         self.attributes: list[str] = []
+        self.has_audio = False
+        self.expires = 3600
+        self.repeats = True
+        # Further headers for each request that has its password.
+        self.signed_headers: dict[str, str] = {}
         # Each digest response that it has sent.
         self.proofs: list[str] = []
         self.acknowledged = asyncio.Event()
         self.hung_up = asyncio.Event()
         self.sequence = itertools.count(1)
-        # The final responses that it awaits, by their CSeq, and those that it has given, by Call-ID and CSeq.
-        self.finals: dict[str, asyncio.Future[sip.Received]] = {}
+        # The final responses that it has given, by Call-ID and CSeq.
         self.responses: dict[tuple[str, str], sip.Message] = {}
         self.dialog: dict[str, str] = {}
         self.remote_uri = ""
+
+    @classmethod
+    def on(cls, line: Line, account: str, password: str = "", system: str = "") -> Self:
+        """By default it has the right password and the line's system. The line answers the system's requests."""
+        phone = cls(system or line.system, account, line.source[0], password or sip.password_of(account))
+        phone.line = line
+        return phone
 
     @property
     def side(self) -> str:
@@ -95,59 +89,43 @@ class Phone:
     async def switched_on(self) -> AsyncIterator[None]:
         with contextlib.ExitStack() as undo:
             self.audio = undo.enter_context(contextlib.closing(Audio(self.address, self.voice)))
-            self.send = await self.connect(undo)
+            self.has_audio = True
+            self.line = await self.connect(undo)
             yield
 
-    async def connect(self, undo: contextlib.ExitStack) -> Send:
-        """Passes the system's messages to `receive`, and returns the way to the system."""
-        return self.open_port(undo) if self.transport == "udp" else await self.open_stream(undo)
+    async def connect(self, undo: contextlib.ExitStack) -> Line:
+        port = self.port if self.transport == "udp" else 0
+        line = undo.enter_context(Line(self.address, self.system, self.transport, port))
+        line.listener = self.receive
+        line.pauses = (REPEAT_AFTER, REPEAT_AFTER)
+        self.port = line.source[1]
+        await line.connect()
+        return line
 
-    def open_port(self, undo: contextlib.ExitStack) -> Send:
-        wire = undo.enter_context(bound(self.address, self.port))
-        self.port = wire.getsockname()[1]
+    def send(self, message: sip.Message) -> None:
+        self.line.write(bytes(message), self.system)
 
-        def read() -> None:
-            for data in waiting(wire):
-                self.receive(sip.Received(data))
-
-        loop = asyncio.get_running_loop()
-        loop.add_reader(wire, read)
-        undo.callback(loop.remove_reader, wire)
-        return lambda message: send(wire, bytes(message), (self.system, PORTS["udp"]))
-
-    async def open_stream(self, undo: contextlib.ExitStack) -> Send:
-        tls = None
-        if self.transport == "tls":
-            # The system has signed its certificate itself.
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-            tls.check_hostname = False
-            tls.verify_mode = ssl.CERT_NONE
-        port = PORTS[self.transport]
-        reader, writer = await asyncio.open_connection(self.system, port, ssl=tls, local_addr=(self.address, 0))
-        undo.callback(writer.transport.abort)
-        self.port = writer.get_extra_info("sockname")[1]
-
-        async def read() -> None:
-            async for message in messages_of(reader):
-                self.receive(message)
-
-        undo.callback(asyncio.create_task(read()).cancel)
-        return lambda message: writer.write(bytes(message))
-
-    async def register(self) -> int:
+    async def register(self, seconds: float | None = None) -> int:
         message = self.request("REGISTER")
-        message.headers["Expires"] = "3600"
-        return await self.ask(message)
+        message.headers["Expires"] = str(self.expires)
+        return await self.ask(message, seconds)
 
-    async def dial(self, number: str, **headers: str) -> int:
-        """Calls a number at its system, or `NUMBER@HOST` through it. Returns the final status."""
+    async def dial(self, number: str, seconds: float | None = None, /, **headers: str) -> int:
+        """Calls a number at its system, or `NUMBER@HOST` through it."""
         self.invite = self.request("INVITE", number)
         if "@" in number:
             self.invite.first = f"INVITE sip:{number} SIP/2.0"
             self.invite.headers["To"] = f"<sip:{number}>"
         self.invite.headers |= headers
         self.describe(self.invite, "sendrecv")
-        return await self.ask(self.invite)
+        return await self.ask(self.invite, seconds)
+
+    async def call(self, number: str, seconds: float | None = None) -> int:
+        """Dials, and hangs up at once."""
+        status = await self.dial(number, seconds)
+        if status == 200 and not await self.hang_up(seconds):
+            return 0
+        return status
 
     def cancel(self) -> None:
         self.send(sip.following(self.invite, "CANCEL"))
@@ -161,20 +139,21 @@ class Phone:
             raise Failure(f"{self.system} has refused the change to {mode} with {status}")
 
     async def tell(self, method: str, body: str = "", **headers: str) -> int:
-        """Sends a request within its call, and returns the final status."""
+        """Sends a request within its call."""
         message = self.in_dialog(method)
         message.headers |= headers
         message.body = body
         return await self.ask(message)
 
-    async def hang_up(self, **headers: str) -> int:
-        status = await self.tell("BYE", **headers)
+    async def hang_up(self, seconds: float | None = None, /, **headers: str) -> int:
+        bye = self.in_dialog("BYE")
+        bye.headers |= headers
+        status = await self.ask(bye, seconds)
         self.hung_up.set()
         return status
 
     def request(self, method: str, to: str | None = None) -> sip.Message:
-        source = (in_uri(self.address), self.port)
-        message = sip.request(method, self.account, source, in_uri(self.system), self.transport, to)
+        message = self.line.request(method, self.account, to, self.system)
         if not self.password:
             message.headers["User-Agent"] = "Carrier SBC 4.2"
         return message
@@ -182,80 +161,74 @@ class Phone:
     def in_dialog(self, method: str) -> sip.Message:
         return sip.Message(f"{method} {self.remote_uri} SIP/2.0", self.request(method).headers | self.dialog)
 
-    async def ask(self, request: sip.Message) -> int:
-        """Sends a request, and again with credentials if it is challenged. Returns the final status."""
-        response = await self.transact(request)
-        challenge = response.challenge()
-        if self.password and challenge:
+    async def ask(self, request: sip.Message, seconds: float | None = None) -> int:
+        """Sends a request, and again with credentials if it is challenged."""
+        response = await self.transact(request, seconds or GIVES_UP)
+        if self.password and response and (challenge := response.challenge()):
             parameters = sip.digest(request, self.account, self.password, challenge)
             self.proofs.append(parameters["response"])
-            request.headers[challenge.header] = sip.credentials(parameters)
-            response = await self.transact(request)
-        return response.status
+            request.headers |= {challenge.header: sip.credentials(parameters)} | self.signed_headers
+            response = await self.transact(request, seconds or GIVES_UP)
+        if not response and not seconds:
+            raise Failure(f"{self.account} at {self.address} got no response to `{request.first}`")
+        return response.status if response else 0
 
-    async def transact(self, request: sip.Message) -> sip.Received:
+    async def transact(self, request: sip.Message, seconds: float) -> sip.Received | None:
         method = request.first.split()[0]
         request.headers["CSeq"] = f"{next(self.sequence)} {method}"
         request.headers["Via"] = self.request(method).headers["Via"]
-        final = asyncio.get_running_loop().create_future()
-        self.finals[request.headers["CSeq"]] = final
-        for _ in range(REPEATS):
-            self.send(request)
-            await asyncio.wait([final], timeout=REPEAT_AFTER)
-            if final.done():
-                break
-        else:
-            raise Failure(f"{self.account} at {self.address} got no response to `{request.first}`")
-        if method == "INVITE":
-            self.acknowledge(request, final.result())
-        return final.result()
+        response = await self.line.exchange(request, seconds, self.system, self.repeats)
+        if response and method == "INVITE":
+            self.acknowledge(request, response)
+        return response
 
     def acknowledge(self, invite: sip.Message, response: sip.Received) -> None:
         if response.status != 200:
             self.send(sip.following(invite, "ACK", response))
             return
         if ";tag=" not in invite.headers["To"]:
-            routes = re.findall("<.*?>", ",".join(values(response, "Record-Route")))
+            routes = re.findall("<.*?>", ",".join(response.values("Record-Route")))
             self.enter_dialog(response, response.fields["From"], response.fields["To"], routes[::-1])
-        self.follow(response)
+        if self.has_audio:
+            self.follow(response)
+        self.confirm(invite)
+
+    def confirm(self, invite: sip.Message) -> None:
+        """Sends the ACK for an INVITE that was answered."""
         ack = self.in_dialog("ACK")
         ack.headers["CSeq"] = invite.headers["CSeq"].replace("INVITE", "ACK")
         self.send(ack)
 
     def receive(self, message: sip.Received) -> None:
-        if "CSeq" not in message.fields:
+        if message.status or "CSeq" not in message.fields:
             return
-        if message.status:
-            if message.status >= 200 and message.fields["CSeq"] in self.finals:
-                self.finals.pop(message.fields["CSeq"]).set_result(message)
-            return
-        if method_of(message) == "ACK":
+        if message.method == "ACK":
             self.acknowledged.set()
             return
-        transaction = (message.fields["Call-ID"], message.fields["CSeq"])
+        transaction = message.transaction()
         if transaction not in self.responses:
             self.responses[transaction] = self.respond(message)
         self.send(self.responses[transaction])
 
     def respond(self, request: sip.Received) -> sip.Message:
         response = self.response_to(request, "200 OK")
-        if method_of(request) == "BYE" and request.fields["Call-ID"] == self.dialog.get("Call-ID"):
+        if request.method == "BYE" and request.fields["Call-ID"] == self.dialog.get("Call-ID"):
             self.hung_up.set()
-        if method_of(request) != "INVITE":
+        if request.method != "INVITE":
             return response
         if not request.tag():
-            self.enter_dialog(request, response.headers["To"], request.fields["From"], values(request, "Record-Route"))
+            self.enter_dialog(request, response.headers["To"], request.fields["From"], request.values("Record-Route"))
             self.send(provisional("180 Ringing", response))
         self.describe(response, self.follow(request))
         return response
 
     def response_to(self, request: sip.Received, status: str) -> sip.Message:
         response = sip.response(status, request.fields)
-        response.headers["Via"] = ", ".join(values(request, "Via"))
-        if method_of(request) == "INVITE":
+        response.headers["Via"] = ", ".join(request.values("Via"))
+        if request.method == "INVITE":
             own = self.request("INVITE").headers
             response.headers |= {name: own[name] for name in ("Contact", "User-Agent")}
-            response.more = [("Record-Route", route) for route in values(request, "Record-Route")]
+            response.more = [("Record-Route", route) for route in request.values("Record-Route")]
         return response
 
     def enter_dialog(self, message: sip.Received, local: str, remote: str, routes: list[str]) -> None:
@@ -267,6 +240,9 @@ class Phone:
 
     def describe(self, message: sip.Message, mode: str) -> None:
         """Adds its SDP to a message. `mode` is a direction, or `fax`."""
+        if not self.has_audio:
+            sip.offer(message, self.address)
+            return
         if mode == "fax":
             media = [f"m=image {self.audio.port} udptl t38", *T38]
         else:

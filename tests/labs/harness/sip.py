@@ -3,6 +3,7 @@
 import hashlib
 import re
 import secrets
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 COMPACT = {"Via": "v", "From": "f", "To": "t", "Call-ID": "i", "Contact": "m", "Content-Length": "l"}
@@ -114,12 +115,13 @@ def sign(message, user, password, challenge, count=1):
 
 
 class Received:
-    """A message of the server. `status` is 0 in a request."""
+    """A message of the server. `status` is 0 in a request, and `method` is empty in a response."""
 
     def __init__(self, data):
         self.text = data.decode(errors="replace")
         first, *lines = self.text.partition("\r\n\r\n")[0].splitlines() or [""]
         self.status = int(first[8:11]) if first.startswith("SIP/2.0 ") else 0
+        self.method = "" if self.status else first.partition(" ")[0]
         pairs = (line.partition(":") for line in reversed(lines))
         self.fields = {name: value.strip() for name, _, value in pairs}
 
@@ -136,3 +138,28 @@ class Received:
 
     def tag(self):
         return self.fields.get("To", "").partition(";tag=")[2]
+
+    def transaction(self) -> tuple[str, str]:
+        return self.fields.get("Call-ID", ""), self.fields.get("CSeq", "")
+
+    def values(self, name: str) -> list[str]:
+        """All headers of this name."""
+        return re.findall(rf"(?mi)^{name}: *(.*?)\r", self.text)
+
+
+class Framer:
+    """Cuts the bytes of a connection into messages."""
+
+    def __init__(self) -> None:
+        self.unread = b""
+
+    def feed(self, data: bytes) -> Iterator[Received]:
+        # Empty lines between messages keep the connection alive.
+        self.unread = (self.unread + data).lstrip()
+        while end := re.search(rb"\r?\n\r?\n", self.unread):
+            size = end.end() + int(Received(self.unread[: end.end()]).fields.get("Content-Length", 0))
+            if len(self.unread) < size:
+                return
+            message = Received(self.unread[:size])
+            self.unread = self.unread[size:].lstrip()
+            yield message

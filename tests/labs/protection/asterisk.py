@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labs.harness import Lab, SetupError, run, sip
+from labs.harness.line import Line
 from labs.harness.paths import REFERENCE_GUEST
-from labs.protection.line import Line
 from labs.protection.machine import JUDGE, SYSTEM, PbxHost
 from labs.protection.pbx import Pbx
 from labs.protection.waiting import LONG, within

@@ -7,7 +7,7 @@ import time
 from collections import defaultdict
 from typing import NamedTuple
 
-from labs.protection.line import Line
+from labs.harness.line import Line
 from labs.protection.machine import SYSTEM, PbxHost
 from labs.protection.waiting import LONG, within
 

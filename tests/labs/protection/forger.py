@@ -8,9 +8,9 @@ import itertools
 import random
 
 from labs.harness import sip
+from labs.harness.line import Line
 from labs.protection.datagrams import send_raw
 from labs.protection.forms import Choice
-from labs.protection.line import Line
 
 
 def among(*attacks):

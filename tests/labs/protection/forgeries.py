@@ -6,12 +6,12 @@ The judges are the phone's next registration and the host's list of blocks.
 import asyncio
 import time
 
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.blocks import SETTLING
 from labs.protection.forger import CHOICES, OTHER_ACCOUNTS, USELESS, Forger
 from labs.protection.forms import Case, Outcome
-from labs.protection.line import Line
 from labs.protection.pbx import Pbx
-from labs.protection.phone import Phone
 from labs.protection.search import SERVERS, Search
 
 # A short block must not end unseen in a long run.
@@ -52,7 +52,7 @@ class Forgeries(Search):
         # A busy Asterisk loses new connections now and then.
         for _ in range(TRIES):
             line = self.line(case)
-            if await self.host.status_of(Phone(case.account, line), seconds=4, grace=grace) == 200:
+            if await self.host.status_of(Phone.on(line, case.account), seconds=4, grace=grace) == 200:
                 return line
             line.close()
             await asyncio.sleep(0)

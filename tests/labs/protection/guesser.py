@@ -2,16 +2,39 @@
 
 import asyncio
 import dataclasses
+import itertools
 
 from labs.harness import sip
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.datagrams import send_raw
 from labs.protection.guess_writer import Writer, escaped
-from labs.protection.line import Line
-from labs.protection.phone import Phone
 from labs.protection.waiting import unless_dropped
 
 # Seconds until a request counts as unanswered, unless the kernel explains the silence.
 UNANSWERED = 4
+
+
+async def send(line: Line, messages: list[bytes], shape: str) -> None:
+    """Sends messages at once, whole or in the fragments or segments that `shape` names."""
+    await line.connect()
+    if line.transport == "udp":
+        for data in messages:
+            if shape == "whole":
+                line.write(data)
+            else:
+                send_raw(line.source, line.system, data, shape)
+        return
+    data = b"".join(messages)
+    starts = {
+        "whole": [0],
+        "halves": [0, len(data) // 2],
+        "small-segments": list(range(0, len(data), 48)),
+        "first-byte-apart": [0, 1],
+        "last-byte-apart": [0, len(data) - 1],
+    }[shape]
+    for start, end in itertools.pairwise([*starts, len(data)]):
+        line.write(data[start:end])
 
 
 class Guesser:
@@ -78,7 +101,7 @@ class Guesser:
         async def work():
             while not line.answers.empty():
                 line.answers.get_nowait()
-            await line.send(messages, self.form["datagram" if line.transport == "udp" else "segments"])
+            await send(line, messages, self.form["datagram" if line.transport == "udp" else "segments"])
             while len(answers) < len(messages):
                 answers.append(await line.answers.get())
 
@@ -97,9 +120,14 @@ class Guesser:
             "hosts": f"{self.account}@h{number}.example.net",
             "escapes": f"{escaped(self.account, number)}@{self.system}",
         }
-        phone = Phone(self.account, line, spelling=spellings.get(self.form["own-spelling"], ""))
+        request = line.request("REGISTER", self.account)
+        request.headers["Expires"] = "3600"
+        if spelling := spellings.get(self.form["own-spelling"]):
+            for name in ("From", "To"):
+                request.headers[name] = request.headers[name].replace(f"{self.account}@{self.system}", spelling)
         self.phone = self.phone or (line.transport, line.source[1])
-        return await unless_dropped(lambda: self.drops(*line.source), phone.register(UNANSWERED), UNANSWERED) == 200
+        registering = Phone.on(line, self.account).ask(request, UNANSWERED)
+        return await unless_dropped(lambda: self.drops(*line.source), registering, UNANSWERED) == 200
 
     def answer_unasked(self):
         """Answers a request that the server never sent."""

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labs.harness import Lab, sip
-from labs.protection.line import Line
+from labs.harness.line import Line
 from labs.protection.machine import JUDGE, SECOND_SYSTEM, PbxHost
 from labs.protection.pbx import Pbx
 from labs.protection.waiting import LONG

@@ -14,9 +14,9 @@ import time
 from pathlib import Path
 
 from labs.harness import Host, Lab, Row, SetupError, wait
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.harness.switch import ip
-from labs.protection.line import Line
-from labs.protection.phone import Phone
 from labs.protection.waiting import LONG, PATIENCE, unless_dropped
 
 SYSTEM = "198.51.100.10"
@@ -130,7 +130,7 @@ class PbxHost(Host):
     async def admits(self, address: str, account: str, transport: str = "udp") -> bool:
         """Whether a phone on a new port of this address can register."""
         with Line(address, SYSTEM, transport) as line:
-            return await self.status_of(Phone(account, line)) == 200
+            return await self.status_of(Phone.on(line, account)) == 200
 
 
 def start_host(lab: Lab, rules_off: tuple[str, ...] = ()) -> PbxHost:

@@ -1,18 +1,17 @@
 """One honest office at one address, with the troubles that its form names."""
 
 import asyncio
-import dataclasses
 import math
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable
 
 from labs.harness import SetupError
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.forms import Case, Form
-from labs.protection.line import Line
 from labs.protection.machine import SECOND_SYSTEM, SYSTEM
 from labs.protection.office_servers import own_system
-from labs.protection.phone import Phone
 from labs.protection.waiting import LONG
 
 CALLERS = 3
@@ -56,6 +55,23 @@ async def in_turn(phones: list[Phone], work: Callable[[Phone], Awaitable]) -> li
     return await asyncio.gather(*(start(index, phone) for index, phone in enumerate(phones)))
 
 
+def set_trouble(phone: Phone, trouble: str) -> None:
+    """Says what goes wrong at the server when this phone's password arrives. office_servers.py has the kinds."""
+    phone.signed_headers = {"X-Trouble": trouble} if trouble else {}
+
+
+def failing_phone(line: Line, account: str, password: str, system: str, trouble: str) -> Phone:
+    phone = Phone.on(line, account, password, system)
+    set_trouble(phone, trouble)
+    return phone
+
+
+async def watch_lamp(phone: Phone, number: str) -> int:
+    request = phone.request("SUBSCRIBE", number)
+    request.headers |= {"Event": "dialog", "Accept": "application/dialog-info+xml", "Expires": str(phone.expires)}
+    return await phone.ask(request, UNANSWERED)
+
+
 class Office:
     def __init__(self, case: Case, address: str, accounts: list[str]) -> None:
         self.case = case
@@ -96,7 +112,7 @@ class Office:
         for start in range(0, len(accounts), on_each_port):
             is_tcp = self.form["transport"] == "tcp" or (self.form["transport"] == "mixed" and len(self.ports) % 2 == 0)
             port = self.open(self.home, "tcp" if is_tcp else "udp")
-            phones += [Phone(name, port) for name in accounts[start : start + on_each_port]]
+            phones += [Phone.on(port, name) for name in accounts[start : start + on_each_port]]
         return phones
 
     def dead_line(self, index: int, account: str) -> Phone:
@@ -108,7 +124,7 @@ class Office:
             port = self.open(system, "tcp" if self.form["dead-port"] == "tcp" else "udp")
         if self.form["dead-account"] == "removed":
             account = f"9{self.case.number:05}{index}"
-        return Phone(account, port, system, password="old", trouble=self.refusal)
+        return failing_phone(port, account, "old", system, self.refusal)
 
     def reconnect(self, port: Line) -> None:
         """Gives all accounts of a connection a new one, which comes from another port."""
@@ -181,25 +197,19 @@ class Office:
         """These phones keep trying in vain, and are then mended."""
         end = time.monotonic() + seconds
         interval = max(RETRY, len(phones) / 10)
-        await asyncio.gather(
-            *(
-                self.retry(
-                    dataclasses.replace(phone, password=password, trouble=trouble),
-                    interval * index / len(phones),
-                    interval,
-                    end,
-                )
-                for index, phone in enumerate(phones)
-            )
-        )
+        copies = [failing_phone(phone.line, phone.account, password, phone.system, trouble) for phone in phones]
+        tries = [self.retry(phone, interval * index / len(phones), interval, end) for index, phone in enumerate(copies)]
+        await asyncio.gather(*tries)
 
     async def be_refused(self, method: str, status: str, most_phones: int) -> None:
         """Phones from all over the office are refused again and again, each time after a right password."""
 
         async def insist(phone: Phone) -> None:
             for attempt in range(REFUSALS):
-                to = f"00442079460{status}" if method == "INVITE" else f"7{attempt:02}{status}"
-                got = await phone.ask(method, UNANSWERED, to)
+                if method == "INVITE":
+                    got = await phone.dial(f"00442079460{status}", UNANSWERED)
+                else:
+                    got = await watch_lamp(phone, f"7{attempt:02}{status}")
                 if not got:
                     return
                 if got != int(status):

@@ -19,13 +19,14 @@ from collections import deque
 from collections.abc import AsyncIterator
 
 from labs.harness import SetupError, sip
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.blocks import SETTLING
 from labs.protection.forms import Case, Form, Outcome
 from labs.protection.guesser import UNANSWERED
 from labs.protection.guesses import GATEWAY_BUDGET, KNOWN_SOURCE_BUDGET, MOST_GUESSES, UNKNOWN_SOURCE_BUDGET
-from labs.protection.line import Line
 from labs.protection.machine import JUDGE, SECOND_SYSTEM, SYSTEM
-from labs.protection.office import Office, accounts_needed, connections_needed, home_of
+from labs.protection.office import Office, accounts_needed, connections_needed, failing_phone, home_of, set_trouble
 from labs.protection.office_forms import CHOICES, SLOW, USELESS, has_outside_guesser
 from labs.protection.office_servers import (
     GUESSED,
@@ -36,7 +37,6 @@ from labs.protection.office_servers import (
     set_silent,
 )
 from labs.protection.pbx import Pbx
-from labs.protection.phone import Phone
 from labs.protection.search import Search
 from labs.protection.waiting import LONG, PATIENCE, within
 
@@ -163,14 +163,14 @@ class Offices(Search):
         trouble = {"refuses": office.refusal, "silent": ""}.get(kind, kind)
         dead = [line for line in office.dead if line.system == office.home]
         for line in dead:
-            line.trouble = trouble
+            set_trouble(line, trouble)
         if kind == "silent":
             await set_silent(self.host, office.home, True)
         await office.fail(office.registering, seconds, "lost" if kind == "refuses" else "", trouble)
         if kind == "silent":
             await set_silent(self.host, office.home, False)
         for line in dead:
-            line.trouble = office.refusal
+            set_trouble(line, office.refusal)
         await self.guess(office, outcome)
 
     async def guess(self, office: Office, outcome: Outcome) -> None:
@@ -192,15 +192,10 @@ class Offices(Search):
                 if port and port.transport == "tcp":
                     port.close()
                 port = office.open(system, form["guesser-transport"])
+            account = GUESSED[answered % int(form["targets"])]
+            guesser = failing_phone(port, account, sip.token(), system, office.refusal)
             # The server would count a repeated guess twice.
-            guesser = Phone(
-                GUESSED[answered % int(form["targets"])],
-                port,
-                system,
-                password=sip.token(),
-                trouble=office.refusal,
-                repeats=False,
-            )
+            guesser.repeats = False
             if await guesser.register(UNANSWERED):
                 answered += 1
             else:

@@ -8,9 +8,9 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labs.harness import Lab, inside, wait
-from labs.protection.line import Line
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.machine import JUDGE, SYSTEM, PbxHost
-from labs.protection.phone import Phone
 
 
 class Pbx:
@@ -59,7 +59,7 @@ class Pbx:
 
     async def serves(self, system: str) -> bool:
         with Line(JUDGE, system) as line:
-            return await Phone(min(self.accounts), line).register(0.5) == 200
+            return await Phone.on(line, min(self.accounts)).register(0.5) == 200
 
     async def checked(self, source: str) -> int:
         """The wrong passwords of a source that the server has compared with a real one so far."""

@@ -9,14 +9,14 @@ from collections import Counter
 from collections.abc import Mapping
 
 from labs.harness import Lab, SetupError
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.asterisk import Asterisk
 from labs.protection.blocks import Blocks
 from labs.protection.forms import MOST_CASES, Case, Choice, Forms, Outcome
 from labs.protection.kamailio import Kamailio
-from labs.protection.line import Line
 from labs.protection.machine import SHARED_RULES, start_host
 from labs.protection.pbx import Pbx
-from labs.protection.phone import Phone
 from labs.protection.waiting import LONG
 
 SERVERS = {"asterisk": Asterisk, "kamailio": Kamailio}
@@ -83,7 +83,7 @@ class Search:
     async def register_resident(self, index: int, account: str, system: str) -> None:
         """Registers a phone that belongs to no case."""
         with Line(f"10.250.{index}.7", system) as line:
-            assert await Phone(account, line).register(LONG) == 200, "an honest phone cannot register"
+            assert await Phone.on(line, account).register(LONG) == 200, "an honest phone cannot register"
 
     async def run_all(self) -> list[Outcome]:
         room = asyncio.Semaphore(self.at_once)

@@ -7,11 +7,12 @@ import stat
 
 import pytest
 
-from labs.harness import Lab, sip
+from labs.harness import Lab
+from labs.harness.carrier import Carrier
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.asterisk import Asterisk, account_sections, general_sections
-from labs.protection.line import Line
 from labs.protection.machine import SYSTEM, PbxHost, start_host
-from labs.protection.phone import Phone
 from labs.protection.waiting import LONG, eventually, within
 
 MODULES = (
@@ -28,7 +29,8 @@ ACCOUNTS = [str(number) for number in range(100, 140)]
 VANISHING = ACCOUNTS[30:]
 # This one may have two contacts.
 SHARED = "101"
-CARRIERS = {"10.9.0.1": "200 OK", "10.9.0.2": "403 Forbidden"}
+# The refusals of each carrier, which come after its challenge.
+CARRIERS = {"10.9.0.1": {}, "10.9.0.2": {"REGISTER": "403 Forbidden"}}
 DIALPLAN = """[default]
 exten => 1,1,Answer()
  same => n,Wait(3600)
@@ -45,15 +47,12 @@ RINGS = "4"
 AT_ONCE = 6
 
 
-class Carrier(Line):
-    """Challenges a REGISTER, and gives its verdict on credentials."""
-
-    def answer(self, request: sip.Received) -> sip.Message:
-        fields = request.fields
-        response = sip.response(CARRIERS[self.source[0]] if "Authorization" in fields else "401 Unauthorized", fields)
-        challenge = f'Digest realm="carrier", nonce="{sip.token()}"'
-        response.headers |= {"Contact": fields["Contact"], "Expires": "3600", "WWW-Authenticate": challenge}
-        return response
+def start_carriers(lab: Lab) -> None:
+    for address, refusals in CARRIERS.items():
+        carrier = lab.enter_context(Carrier(address))
+        carrier.challenges = True
+        carrier.refusals = refusals
+        carrier.expires = 3600
 
 
 def account(name: str) -> str:
@@ -107,9 +106,18 @@ async def register(phones: list[Phone], lines: contextlib.ExitStack) -> None:
         await sign_on(phone, expires=0)
     # A second contact, one that replaces another, and one over TCP that does so too.
     for name, transport in ((SHARED, "udp"), ("107", "udp"), ("108", "tcp")):
-        await sign_on(Phone(name, lines.enter_context(Line("10.2.0.1", SYSTEM, transport))))
+        await sign_on(Phone.on(lines.enter_context(Line("10.2.0.1", SYSTEM, transport)), name))
     with Line("10.3.0.1", SYSTEM) as stranger:
-        await Phone("105", stranger, password="wrong").register(LONG)
+        await Phone.on(stranger, "105", password="wrong").register(LONG)
+
+
+async def let_ring(phone: Phone) -> int:
+    """Dials, and cancels the call when it rings."""
+    phone.line.rings.clear()
+    dialling = asyncio.create_task(phone.dial(RINGS, LONG))
+    await asyncio.wait_for(phone.line.rings.wait(), LONG)
+    phone.cancel()
+    return await dialling
 
 
 async def make_calls(phones: list[Phone], count: int) -> None:
@@ -130,7 +138,7 @@ async def make_calls(phones: list[Phone], count: int) -> None:
                 case 4:
                     assert await phone.call(FAILS, LONG) == 503
                 case 5:
-                    assert await phone.let_ring(RINGS, LONG) == 487
+                    assert await let_ring(phone) == 487
             # A phone that dials faster than this would be blocked.
             await asyncio.sleep(0.25)
 
@@ -180,11 +188,11 @@ async def test_phones_and_calls_equal_the_counts_of_asterisk(
 ):
     calls = 24 if is_brief else lab.rounds(240, 1000)
     with contextlib.ExitStack() as lines:
-        phones = [Phone(name, lines.enter_context(Line(f"10.1.{name}.1", SYSTEM))) for name in ACCOUNTS]
+        phones = [Phone.on(lines.enter_context(Line(f"10.1.{name}.1", SYSTEM)), name) for name in ACCOUNTS]
         for phone in phones:
-            phone.line.accepts_requests = phone.account not in VANISHING
-        for address in CARRIERS:
-            lines.enter_context(Carrier(address, SYSTEM, port=5060))
+            if phone.account in VANISHING:
+                phone.line.listener = lambda _: None
+        start_carriers(lab)
         await make_phones_known(host, phones[0])
         for address in CARRIERS:
             asterisk.console(f"pjsip send register {address}")

@@ -7,11 +7,11 @@ import json
 import pytest
 
 from labs.harness import Lab, Row
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.asterisk import Asterisk
 from labs.protection.blocks import Blocks
-from labs.protection.line import Line
 from labs.protection.machine import SHARED_RULES, SYSTEM, PbxHost, start_host
-from labs.protection.phone import Phone
 from labs.protection.waiting import PATIENCE, eventually, within
 
 pytestmark = [pytest.mark.minutes(1), pytest.mark.ci]
@@ -50,7 +50,7 @@ async def assert_spared(blocks: Blocks, phone: Phone) -> None:
 
 async def start_dead_lines(line: Line, count: int) -> None:
     for room in range(count):
-        await Phone(str(900 + room), line).register(PATIENCE)
+        await Phone.on(line, str(900 + room)).register(PATIENCE)
 
 
 async def test_a_guesser_behind_a_proxy_cuts_nobody_off_while_it_is_a_partner(host: PbxHost, blocks: Blocks):
@@ -60,19 +60,19 @@ async def test_a_guesser_behind_a_proxy_cuts_nobody_off_while_it_is_a_partner(ho
         return any(row["accounts"] == 8 for row in host.rows(f"/partners?q={address}"))
 
     async def is_dropped() -> bool:
-        await host.status_of(Phone("110", proxy, password="wrong"))
+        await host.status_of(Phone.on(proxy, "110", password="wrong"))
         return await host.drops(address)
 
     with Line(address, SYSTEM) as proxy:
         for account in ACCOUNTS[:10]:
-            assert await host.status_of(Phone(account, proxy)) == 200
+            assert await host.status_of(Phone.on(proxy, account)) == 200
         await eventually("the proxy is a partner", has_standing, PATIENCE)
         assert printed_rows(host, f"partners list {address}")
 
         host.restart()
         for number in range(24):
-            await host.status_of(Phone(ACCOUNTS[10 + number % 2], proxy, password=f"wrong{number}"))
-        await assert_spared(blocks, Phone("100", proxy))
+            await host.status_of(Phone.on(proxy, ACCOUNTS[10 + number % 2], password=f"wrong{number}"))
+        await assert_spared(blocks, Phone.on(proxy, "100"))
         [attack] = printed_rows(host, f"attacks from:{address}")
         assert attack["sanction"] == "observe"
         assert sorted(attack["account"].split(", ")) == ["110", "111"]
@@ -84,9 +84,9 @@ async def test_a_guesser_behind_a_proxy_cuts_nobody_off_while_it_is_a_partner(ho
 async def test_a_gateway_whose_first_twenty_lines_are_dead_keeps_the_others(host: PbxHost, blocks: Blocks):
     with Line("10.6.0.7", SYSTEM) as gateway:
         await start_dead_lines(gateway, DEAD_LINES)
-        await host.status_of(Phone("110", gateway))
+        await host.status_of(Phone.on(gateway, "110"))
 
-        await assert_spared(blocks, Phone("111", gateway))
+        await assert_spared(blocks, Phone.on(gateway, "111"))
 
 
 async def test_a_guesser_who_poses_as_such_a_gateway_and_goes_on_is_dropped(host: PbxHost):
@@ -112,14 +112,14 @@ async def test_after_a_restart_a_guesser_in_an_office_is_dropped_around_its_phon
         return len(phones) <= (system["phones"] or system.get("at_least_phones") or 0)
 
     with contextlib.ExitStack() as lines:
-        phones = [Phone(account, lines.enter_context(Line(office, SYSTEM))) for account in ACCOUNTS[:9]]
+        phones = [Phone.on(lines.enter_context(Line(office, SYSTEM)), account) for account in ACCOUNTS[:9]]
         assert await within(PATIENCE, are_followed, 1)
         await blocks.await_decisions()
 
         host.restart()
         for number in range(MANY_GUESSES):
             line = lines.enter_context(Line(office, SYSTEM))
-            await host.status_of(Phone("110", line, password=f"wrong{number}"))
+            await host.status_of(Phone.on(line, "110", password=f"wrong{number}"))
         await blocks.await_decisions()
 
         assert [row["scope"] for row in host.rows("/blocks") if row["address"] == office] == ["around-phones"]

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 import pytest
 
 from labs.harness import PROJECT, Lab, SetupError, run
+from labs.harness.line import Line
+from labs.harness.phone import Phone
 from labs.protection.asterisk import Asterisk
 from labs.protection.blocks import Blocks, scan
 from labs.protection.guesses import UNKNOWN_SOURCE_BUDGET
-from labs.protection.line import Line
 from labs.protection.machine import SHARED_RULES, SYSTEM, PbxHost, start_host
-from labs.protection.phone import Phone
 from labs.protection.waiting import PATIENCE, eventually, within
 
 pytestmark = [pytest.mark.minutes(1), pytest.mark.ci]
@@ -110,7 +110,7 @@ def blocks(host: PbxHost) -> Blocks:
 
 async def mistype(host: PbxHost, line: Line, account: str, times: int) -> None:
     for number in range(times):
-        if not await host.status_of(Phone(account, line, password=f"typo{number}")):
+        if not await host.status_of(Phone.on(line, account, password=f"typo{number}")):
             break
         await asyncio.sleep(0.1)
     # The leader adds up what the sensors send twice a second.
@@ -141,7 +141,10 @@ async def test_a_guesser_with_ever_new_ports_is_stopped(reader: Reader, host: Pb
         if number == UNKNOWN_SOURCE_BUDGET:
             await within(PATIENCE, lambda: host.drops(address))
         with Line(address, SYSTEM, transport) as line:
-            if not await host.status_of(Phone("103", line, password=f"wrong{number}", repeats=False)):
+            guesser = Phone.on(line, "103", password=f"wrong{number}")
+            # The server would count a repeated guess twice.
+            guesser.repeats = False
+            if not await host.status_of(guesser):
                 break
 
     assert 0 < await reader.asterisk.checked(address) <= UNKNOWN_SOURCE_BUDGET
@@ -154,7 +157,7 @@ async def test_six_typos_over_udp_block_nobody(host: PbxHost, blocks: Blocks):
         await blocks.await_decisions()
 
         assert not await blocks.has(address)
-        assert await host.status_of(Phone("104", line)) == 200
+        assert await host.status_of(Phone.on(line, "104")) == 200
 
 
 async def test_an_office_with_tls_phones_keeps_its_address_though_an_adapter_fails(host: PbxHost, blocks: Blocks):
