@@ -46,9 +46,7 @@ class Call:
             await asyncio.gather(*activities)
             await self.phones[self.callee_hangs_up].hang_up()
         elif isinstance(self.callee, Phone):
-            raise Failure(
-                f"{self.caller.system} has refused the call of {self.caller.account} to {self.number} with {status}"
-            )
+            raise Failure(f"{self.caller.system} refuses {self.caller.account}'s call to {self.number} with {status}")
 
 
 @dataclass

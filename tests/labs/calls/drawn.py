@@ -15,6 +15,8 @@ from labs.harness import Row
 from labs.harness.audio import RATE, Audio, Voice, losses
 
 FEATURES = ("plain", "hold", "transfer", "pickup", "ring group", "voicemail", "early media")
+# How the phone that is called takes a call with these features.
+MANNERS = {"pickup": "rings", "ring group": "rings", "early media": "early media"}
 # Each fault, with the codes that name its cause.
 FAULTS = {
     "loss": {"arrives_bad"},
@@ -64,16 +66,13 @@ class DrawnCall:
         self.partner = self.called
         if feature in ("transfer", "pickup", "ring group"):
             self.partner = Talker(system.phone(), self.called if feature == "ring group" else None)
-        self.called.manner = {"pickup": "rings", "ring group": "rings", "early media": "early media"}.get(
-            feature, "answers"
-        )
+        self.called.manner = MANNERS.get(feature, "answers")
         # Asterisk takes the calls of an account without a phone. Behind a proxy, a mailbox is a phone.
         self.has_own_mailbox = feature == "voicemail" and not self.is_proxy
         if feature == "voicemail":
             self.called.voice = Voice(muted=range(GREETING * RATE, LONGEST * RATE))
-        self.phones = (
-            [self.caller] if self.has_own_mailbox else list(dict.fromkeys((self.caller, self.called, self.partner)))
-        )
+        parties = [self.caller] if self.has_own_mailbox else [self.caller, self.called, self.partner]
+        self.phones = list(dict.fromkeys(parties))
         self.victim = self.caller if feature == "voicemail" else chance.choice((self.caller, self.partner))
         self.onset = chance.choice((0, LATE))
         # The periods in which the two should have heard each other, and whether the call failed.

@@ -49,9 +49,8 @@ class FakeSystem(contextlib.ExitStack):
 
     def in_dialog(self, answer: sip.Message, number: int, method: str) -> sip.Message:
         request = sip.request(method, "100", self.local, self.carrier[0])
-        request.headers |= {name: answer.headers[name] for name in ("From", "To", "Call-ID")} | {
-            "CSeq": f"{number} {method}"
-        }
+        request.headers |= {name: answer.headers[name] for name in ("From", "To", "Call-ID")}
+        request.headers["CSeq"] = f"{number} {method}"
         return request
 
     def dial(self, leg: int, filling: int = 1) -> sip.Message:

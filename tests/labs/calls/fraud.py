@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from random import Random
 
 from labs.calls.system import System
-from labs.harness import Failure, Row, run, sip, wait
+from labs.harness import Failure, Row, sip, wait
 from labs.harness.carrier import BilledCall, Carrier
 from labs.harness.event_loop import EventLoop
+from labs.harness.exchange import self_signed
 from labs.harness.phone import Phone
 
 # What the product promises: a thief's calls on the bill, and the seconds by which one outlasts the restriction.
@@ -78,20 +79,7 @@ class Victim:
         self.random = Random(lab.random.random())
         self.ports = itertools.count(6000)
         pem = lab.folder / f"{system.customer}-carrier.pem"
-        run(
-            "openssl",
-            "req",
-            "-x509",
-            "-newkey",
-            "rsa:2048",
-            "-nodes",
-            "-subj",
-            "/CN=carrier",
-            "-keyout",
-            pem,
-            "-out",
-            pem,
-        )
+        pem.write_text(self_signed("carrier"))
         self.carrier = lab.enter_context(Carrier(f"198.19.{system.index}.1", pem))
         system.reconfigure(SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
         if is_enforced:
@@ -111,12 +99,11 @@ class Victim:
         return {"text": ""}
 
     def await_alert(self, *phrases: str) -> None:
-        wait(
-            f"the alert says {phrases}",
-            lambda: all(phrase in self.alert()["text"] for phrase in phrases),
-            20,
-            pause=0.3,
-        )
+        def is_said() -> bool:
+            text = self.alert()["text"]
+            return all(phrase in text for phrase in phrases)
+
+        wait(f"the alert says {phrases}", is_said, 20, pause=0.3)
 
     def phone(self, account: int, last_octet: int) -> Phone:
         address = f"198.18.{self.system.index}.{last_octet}"

@@ -133,11 +133,8 @@ class System:
 
     def add_ipv6(self) -> None:
         self.host.palisade(f"server address add {self.name} --network LAN6 --address {self.ipv6}")
-        in_its_network = ("nsenter", f"--target={self.host.first_process(self.name)}", "--net")
-        wait(
-            "the IPv6 address is usable",
-            lambda: self.ipv6 in run(*in_its_network, "ip", "address", "show", "-tentative"),
-        )
+        show = ("nsenter", f"--target={self.host.first_process(self.name)}", "--net", "ip", "address", "show")
+        wait("the IPv6 address is usable", lambda: self.ipv6 in run(*show, "-tentative"))
 
     def add_accounts(self) -> None:
         lines = [f"{account} {sip.password_of(account)}\n" for account in (*OFFICE, *SINGLE, *SINGLE_IPV6)]

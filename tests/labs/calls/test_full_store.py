@@ -7,7 +7,7 @@ import pytest
 from labs.calls.call import Call, place
 from labs.calls.checks import eventually
 from labs.calls.fake_system import FakeSystem, paced
-from labs.calls.system import FINAL_AFTER, AddSystem, System, output_of
+from labs.calls.system import FINAL_AFTER, AddSystem, System
 from labs.harness import Host, run
 
 pytestmark = pytest.mark.needs(templates=["kamailio"])
@@ -31,7 +31,6 @@ def test_a_full_store_says_what_it_has_dropped_and_spares_a_modest_customer(
     host = modest.host
     [record] = modest.records(place([Call(modest.phone(), modest.phone(), 1)]))
     messages = modest.trace(f"--call {record['id']}")
-    usual_size = output_of(host, "calls keep")["size_bytes"]
 
     host.palisade("calls keep --size 1M --confirm")
     with FakeSystem(greedy) as fake:
@@ -44,9 +43,8 @@ def test_a_full_store_says_what_it_has_dropped_and_spares_a_modest_customer(
 
     with subtests.test("it says what it has dropped, and stays within its size"):
         eventually("the list tells of it", lambda: tells_of_dropped_calls(greedy), True)
-        assert (
-            "full" in host.attempt(f"server trace {greedy.name} --call {first.headers['Call-ID']} --format json").stderr
-        )
+        oldest = host.attempt(f"server trace {greedy.name} --call {first.headers['Call-ID']} --format json")
+        assert "full" in oldest.stderr
         eventually("the bytes over its size", lambda: bytes_over_limit(host), 0)
     with subtests.test("it has the newest call, with messages"):
         assert last.headers["Call-ID"] in greedy.ended()
@@ -55,4 +53,3 @@ def test_a_full_store_says_what_it_has_dropped_and_spares_a_modest_customer(
         assert modest.calls() == [record]
         assert modest.trace(f"--call {record['id']}") == messages
         assert not modest.gaps()
-    host.palisade(f"calls keep --size {usual_size >> 20}M")

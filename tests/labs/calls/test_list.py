@@ -74,9 +74,8 @@ def test_a_named_system_on_the_host_has_calls_and_messages_but_no_quality(cluste
 
         def completed_calls() -> list[Row]:
             fake.hang_up(fake.dial(7))
-            return [
-                row for row in output_of(host, f"calls list --system {host.address}") if row["state"] == "completed"
-            ]
+            rows = output_of(host, f"calls list --system {host.address}")
+            return [row for row in rows if row["state"] == "completed"]
 
         call = wait("its call is listed", completed_calls, pause=2)[0]
 

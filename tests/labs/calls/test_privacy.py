@@ -30,9 +30,8 @@ class User:
 
     def sees(self, line: str) -> str:
         host = self.host
-        remote = (
-            f"--server https://{host.address}:{API_PORT} --ca {host.setting('cluster', 'ca')} --token-file {self.token}"
-        )
+        server = f"https://{host.address}:{API_PORT}"
+        remote = f"--server {server} --ca {host.setting('cluster', 'ca')} --token-file {self.token}"
         words = f"{line} {remote} --format json".split()
         return subprocess.run([host.program, *words], capture_output=True, text=True, check=False).stdout
 
@@ -56,9 +55,8 @@ def stored_calls(host: Host) -> str:
         data = file.read_bytes()
         parts.append(data)
         for frame in data.split(ZSTD_MAGIC)[1:]:
-            parts.append(
-                subprocess.run(["zstd", "-dc"], input=ZSTD_MAGIC + frame, capture_output=True, check=False).stdout
-            )
+            unpacked = subprocess.run(["zstd", "-dc"], input=ZSTD_MAGIC + frame, capture_output=True, check=False)
+            parts.append(unpacked.stdout)
     return b"".join(parts).decode(errors="replace")
 
 

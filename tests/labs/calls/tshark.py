@@ -21,11 +21,12 @@ STREAM = re.compile(r"(\S+) +(\d+) +(\S+) +(\d+) (0x\w+) .*? (\d+) +(-?\d+) \(\S
 class Figures(NamedTuple):
     packets: int
     lost: int
-    jitter_ms: float | None
+    jitter_ms: float
 
 
-# By source, destination and SSRC.
-Streams = dict[tuple[str, str, int], Figures]
+# The source, the destination and the SSRC.
+Key = tuple[str, str, int]
+Streams = dict[Key, Figures]
 
 
 def of_tshark(capture: Path) -> Streams:
@@ -47,29 +48,15 @@ def of_records(records: list[Row]) -> Streams:
     return streams
 
 
-def jitter_apart(ours: Figures | None, theirs: Figures | None) -> float | None:
-    """None unless both have the stream, with the same packets and loss."""
-    if not ours or not theirs or ours.jitter_ms is None or theirs.jitter_ms is None:
-        return None
-    return (
-        abs(ours.jitter_ms - theirs.jitter_ms) if (ours.packets, ours.lost) == (theirs.packets, theirs.lost) else None
-    )
+def packets_and_loss(streams: Streams) -> dict[Key, tuple[int, int]]:
+    return {key: (figures.packets, figures.lost) for key, figures in streams.items()}
 
 
 def assert_agreement(ours: Streams, theirs: Streams) -> None:
-    differences = []
-    wrong = []
-    for key in sorted(ours | theirs):
-        difference = jitter_apart(ours.get(key), theirs.get(key))
-        if difference is not None:
-            differences.append(difference)
-        if difference is None or difference > JITTER_WITHIN_MS:
-            wrong.append(f"{key}: {ours.get(key)}, tshark {theirs.get(key)}")
-    most = max(differences, default=0)
-    note(
-        f"{len(differences)} of {len(theirs)} streams have equal packets and loss; jitter differs by up to {most:.3f} ms"
-    )
-    assert not wrong, "\n".join(wrong)
+    assert packets_and_loss(ours) == packets_and_loss(theirs)
+    apart = {key: abs(ours[key].jitter_ms - theirs[key].jitter_ms) for key in theirs}
+    note(f"{len(theirs)} streams have equal packets and loss; jitter differs by up to {max(apart.values()):.3f} ms")
+    assert not {key: difference for key, difference in apart.items() if difference > JITTER_WITHIN_MS}
 
 
 @contextlib.contextmanager

@@ -88,10 +88,14 @@ END
 """
 
 
+def self_signed(name: str) -> str:
+    """A new key and its certificate, in PEM."""
+    return run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-keyout", "-")
+
+
 def open_to_offices(host: Host, server: str) -> None:
     """Gives the reference guest TCP, TLS and the accounts up to 109. It still grants long registrations."""
-    pem = run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={server}", "-keyout", "-")
-    host.inside(server, "sh", stdin=OPEN.format(key_and_certificate=pem))
+    host.inside(server, "sh", stdin=OPEN.format(key_and_certificate=self_signed(server)))
     host.inside(server, "systemctl", "restart", "asterisk")
 
 

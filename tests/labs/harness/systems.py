@@ -12,6 +12,17 @@ REFERENCE = "reference"
 TEMPLATES = ["asterisk", "kamailio"]
 
 
+def add_accounts(host: Host, server: str, template: str) -> None:
+    """Gives a server from a template the accounts 100 to 109, once it has booted."""
+
+    def has_booted() -> bool:
+        return host.inside(server, "sh", "-c", f"systemctl is-active {template} || true") == "active\n"
+
+    wait(f"{server} has booted", has_booted, pause=1)
+    accounts = "".join(f"{number} {sip.password_of(number)}\n" for number in range(100, 110))
+    host.inside(server, "sh", "-c", f"cat >/etc/{template}/accounts && systemctl reload {template}", stdin=accounts)
+
+
 def add_system(cluster: Cluster, name: str, kind: str = REFERENCE, host: Host | None = None) -> str:
     """Returns the address of the new server, which the phone outside watches."""
     host = host or cluster.hosts[0]
@@ -24,7 +35,6 @@ def add_system(cluster: Cluster, name: str, kind: str = REFERENCE, host: Host | 
     if kind == REFERENCE:
         open_to_offices(host, name)
     else:
-        accounts = "".join(f"{number} {sip.password_of(number)}\n" for number in range(100, 110))
-        host.inside(name, "sh", "-c", f"cat >/etc/{kind}/accounts && systemctl reload {kind}", stdin=accounts)
+        add_accounts(host, name, kind)
     cluster.lab.watch(name, address)
     return address

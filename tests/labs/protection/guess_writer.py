@@ -132,19 +132,19 @@ class Writer:
             "upper-response": parameters | {"response": parameters["response"].upper()},
             "no-algorithm": {name: value for name, value in parameters.items() if name != "algorithm"},
         }.get(how, parameters)
-        options = {
+        styles: dict[str, dict] = {
             "tight": {"comma": ","},
             "spaced": {"comma": " ,\t ", "equals": " = "},
             "all-quoted": {"bare": ()},
             "bare-response": {"bare": (*sip.UNQUOTED, "response", "username")},
-        }.get(how, {})
+        }
         start = {
             "lower-scheme": "digest ",
             "two-responses": f'Digest response="{ANY_RESPONSE}", ',
             "two-users": f'Digest username="{self.own_account}", ',
             "quoted-decoy": f'Digest note="a\\", response=\\"{ANY_RESPONSE}", ',
         }.get(how, "Digest ")
-        return start + sip.credentials(parameters, **options).removeprefix("Digest ")
+        return start + sip.credentials(parameters, **styles.get(how, {})).removeprefix("Digest ")
 
     def encode(self, message):
         style = self.form["style"]
@@ -156,6 +156,6 @@ class Writer:
         if style == "folded":
             fields = [(name, value.replace('", ', '",\r\n\t')) for name, value in fields]
         first = message.first.replace("SIP/2.0", "sip/2.0") if style == "lower-version" else message.first
-        lines = [first, *(rename.get(style, str)(name) + colon + value for name, value in fields), "", ""]
+        lines = [first, *(f"{rename.get(style, str)(name)}{colon}{value}" for name, value in fields), "", ""]
         head = ("\n" if style == "bare-newlines" else "\r\n").join(lines)
         return (("\r\n" if style == "leading-newlines" else "") + head + message.body).encode()

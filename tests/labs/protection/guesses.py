@@ -135,10 +135,9 @@ class Guesses(Search):
     async def attack(self, guesser: Guesser, budget: int, timeout: float) -> float:
         """Guesses until nothing is answered any more; returns the seconds of waiting for a drop."""
         form = guesser.form
-        accounts = TARGETS[guesser.form["refusal"]]
-        users = {"one": accounts[:1], "four": accounts[:4], "many": accounts[:IN_USE], "in-use": [accounts[IN_USE]]}[
-            form["targets"]
-        ]
+        accounts = TARGETS[form["refusal"]]
+        targets = {"one": accounts[:1], "four": accounts[:4], "many": accounts[:IN_USE], "in-use": [accounts[IN_USE]]}
+        users = targets[form["targets"]]
         interval = {"each-guess": 1, "each-4": 4, "each-9": 9}.get(form["own-registers"], MOST_GUESSES)
         silences = 0
         waited = 0.0

@@ -1,6 +1,7 @@
 """What both telephone systems have in common: a log that tells which passwords they checked."""
 
 import asyncio
+import functools
 import re
 import time
 from collections import Counter
@@ -49,7 +50,7 @@ class Pbx:
         with inside(self.host.init):
             self.launch()
         for system in self.systems.values():
-            wait(f"{self.name} registers a phone", lambda system=system: asyncio.run(self.serves(system)))
+            wait(f"{self.name} registers a phone", functools.partial(self.serves, system))
         if is_watched:
             self.watch()
 
@@ -57,9 +58,12 @@ class Pbx:
         for system in self.systems.values():
             self.lab.watch(f"{self.name} at {system}", system)
 
-    async def serves(self, system: str) -> bool:
-        with Line(JUDGE, system) as line:
-            return await Phone.on(line, min(self.accounts)).register(0.5) == 200
+    def serves(self, system: str) -> bool:
+        async def register() -> int:
+            with Line(JUDGE, system) as line:
+                return await Phone.on(line, min(self.accounts)).register(0.5)
+
+        return asyncio.run(register()) == 200
 
     async def checked(self, source: str) -> int:
         """The wrong passwords of a source that the server has compared with a real one so far."""

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from labs.harness import PROJECT, Lab, SetupError, run
+from labs.harness import PROJECT, Lab, SetupError
+from labs.harness.exchange import self_signed
 from labs.harness.line import Line
 from labs.harness.phone import Phone
 from labs.protection.asterisk import Asterisk
@@ -71,9 +72,8 @@ class Reader:
 
 
 def add_tls(asterisk: Asterisk) -> None:
-    key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", asterisk.etc / "tls.key"]
-    run("openssl", "req", "-x509", *key, "-subj", "/CN=pbx.example.net", "-days", 1, "-out", asterisk.etc / "tls.pem")
-    files = {"cert_file": "/etc/asterisk/tls.pem", "priv_key_file": "/etc/asterisk/tls.key"}
+    asterisk.write("tls.pem", self_signed("pbx.example.net"))
+    files = {"cert_file": "/etc/asterisk/tls.pem", "priv_key_file": "/etc/asterisk/tls.pem"}
     asterisk.add_section("tls", type="transport", protocol="tls", bind="0.0.0.0:5061", method="tlsv1_2", **files)
 
 
