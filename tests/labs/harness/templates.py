@@ -29,6 +29,9 @@ def is_cached(template: str) -> bool:
 
 def fetch(program: Path, template: str) -> None:
     """Has the demo build the archive, unless the cache has a fresh one. It needs the mirror."""
+    # The build of another template holds the lock for minutes.
+    if is_cached(template):
+        return
     CACHE.parent.mkdir(parents=True, exist_ok=True)
     # Of several labs that start together, one builds it.
     with open(CACHE.with_suffix(".lock"), "w") as lock:
