@@ -2,7 +2,6 @@
 
 import asyncio
 import time
-from collections.abc import Awaitable
 from dataclasses import dataclass, field
 from itertools import pairwise
 
@@ -29,13 +28,6 @@ class Call:
     longest_gap: float = 0
 
 
-async def is_granted(request: Awaitable[int], seconds: float) -> bool:
-    try:
-        return await asyncio.wait_for(request, seconds) == 200
-    except TimeoutError:
-        return False
-
-
 class Redialler(EventLoop):
     """Each call lasts `length` seconds, and is followed by a pause. Its end hangs up."""
 
@@ -45,6 +37,7 @@ class Redialler(EventLoop):
         address = f"10.77.0.{200 + number}"
         add_address(address)
         self.phone = Phone(system, account, address, sip.password_of(account))
+        self.phone.expires = EXPIRES
         self.length = length
         self.pause = pause
         self.calls: list[Call] = []
@@ -77,19 +70,15 @@ class Redialler(EventLoop):
                 await self.stay_registered()
                 call = Call()
                 self.calls.append(call)
-                if await is_granted(self.phone.dial(ECHO), GIVES_UP):
+                if await self.phone.dial(ECHO, GIVES_UP) == 200:
                     has_echo = await self.talk(call)
-                    is_known = await is_granted(self.phone.hang_up(), GIVES_UP if has_echo else 0.1)
+                    is_known = await self.phone.hang_up(GIVES_UP if has_echo else 0.1) == 200
                     call.is_cut = not (has_echo and is_known)
                 call.ended = time.monotonic()
                 await asyncio.sleep(self.pause if call.answered else 0.5)
 
     async def stay_registered(self) -> None:
-        if time.monotonic() < self.registers_at:
-            return
-        request = self.phone.request("REGISTER")
-        request.headers["Expires"] = str(EXPIRES)
-        if await is_granted(self.phone.ask(request), 2):
+        if self.registers_at <= time.monotonic() and await self.phone.register(seconds=2) == 200:
             self.registers_at = time.monotonic() + EXPIRES / 3
 
     async def talk(self, call: Call) -> bool:
