@@ -1,6 +1,7 @@
 """A machine with a minimal Debian under systemd, on which Palisade is installed as the manual says."""
 
 import contextlib
+import json
 import os
 import re
 import shutil
@@ -10,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labs.harness.errors import Failure, SetupError
-from labs.harness.host import LEAVES_DEFAULTS, Host, demand_reason
+from labs.harness.host import LEAVES_DEFAULTS, Host, Row, demand_reason
 from labs.harness.namespaces import Namespace
 from labs.harness.processes import command_of, family, run, running
 from labs.harness.switch import add_address, ip
@@ -38,6 +39,18 @@ def own_cgroups() -> list[Path]:
         else:
             folders.insert(0, Path(unified + path))
     return folders
+
+
+def certify(folder: Path, *names: str) -> Path:
+    """Returns a file with a key and a certificate for these names. Their authority is in ca.pem beside it."""
+    request = "openssl req -x509 -noenc -newkey ec -pkeyopt ec_paramgen_curve:P-256"
+    new = ["env", "--chdir", folder, *request.split()]
+    run(*new, "-subj", "/CN=authority", "-addext", "keyUsage=keyCertSign", "-keyout", "ca.key", "-out", "ca.pem")
+    issuer = ["-CA", "ca.pem", "-CAkey", "ca.key"]
+    alternatives = ",".join(f"DNS:{name}" for name in names)
+    extensions = ["-addext", f"subjectAltName={alternatives}", "-addext", "basicConstraints=CA:FALSE"]
+    run(*new, "-subj", f"/CN={names[0]}", *issuer, *extensions, "-keyout", "both.pem", "-out", "both.pem")
+    return folder / "both.pem"
 
 
 class DebianHost(Host):
@@ -222,6 +235,13 @@ class DebianHost(Host):
 
     def write(self, path: str, text: str, mode: str = "644") -> None:
         self.sh(f"install -D -m {mode} /dev/stdin {path}", text)
+
+    def rows(self, line: str) -> list[Row]:
+        """What a command of Palisade lists."""
+        return [json.loads(row) for row in self.palisade(f"{line} --format jsonl").splitlines()]
+
+    def document(self, line: str) -> Row:
+        return json.loads(self.palisade(f"{line} --format json"))
 
     def await_output(self, script: str, text: str) -> None:
         wait(f"{self.name}: `{script}` says {text!r}", lambda: text in self.says(script), PATIENCE, pause=0.5)

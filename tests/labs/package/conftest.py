@@ -5,6 +5,7 @@ import pytest
 
 from labs.harness import Lab, releases
 from labs.harness.plugin import opened_lab
+from labs.package.installation import Installation
 
 
 @pytest.fixture(scope="session")
@@ -32,3 +33,8 @@ def trixie() -> Path:
 @pytest.fixture(scope="session")
 def last_package() -> Path:
     return releases.package_of(releases.last_release())
+
+
+@pytest.fixture
+def installation(lab: Lab, subtests: pytest.Subtests, trixie: Path, dist: Path, last_package: Path) -> Installation:
+    return Installation(lab, subtests, trixie, [last_package, *dist.glob("*.deb")])

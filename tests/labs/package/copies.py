@@ -1,27 +1,18 @@
 """The jobs that copy the reference guest every minute, and the verdict on each of their copies."""
 
 import contextlib
-import json
 import re
 from collections import Counter
 from collections.abc import Iterator
 
 import pytest
 
-from labs.harness import Host, Row, wait
-from labs.harness.debian import PATIENCE
+from labs.harness import Row, wait
+from labs.harness.debian import PATIENCE, DebianHost
 
 # Both kinds of jobs have the same subcommands.
 REPLICATION = "replication"
 BACKUP = "backup job"
-
-
-def rows(host: Host, line: str) -> list[Row]:
-    return [json.loads(row) for row in host.palisade(f"{line} --format jsonl").splitlines()]
-
-
-def document(host: Host, line: str) -> Row:
-    return json.loads(host.palisade(f"{line} --format json"))
 
 
 def trouble_of(task: Row) -> str:
@@ -52,7 +43,7 @@ def describe(task: Row) -> str:
 
 
 class Copies:
-    def __init__(self, subtests: pytest.Subtests, host: Host) -> None:
+    def __init__(self, subtests: pytest.Subtests, host: DebianHost) -> None:
         self.subtests = subtests
         self.host = host
         # The kind of each job, by its name.
@@ -64,7 +55,7 @@ class Copies:
         self.jobs[name] = kind
 
     def runs(self) -> dict[str, list[Row]]:
-        return {job: document(self.host, f"{kind} show {job}")["runs"] for job, kind in self.jobs.items()}
+        return {job: self.host.document(f"{kind} show {job}")["runs"] for job, kind in self.jobs.items()}
 
     def await_further_runs(self) -> None:
         """Waits until each job has begun and ended another run."""
@@ -81,7 +72,7 @@ class Copies:
 
     def judge(self, stage: str, has_restarted: bool = False) -> None:
         """Judges the copies that have ended since the last verdict."""
-        tasks = reversed(rows(self.host, "tasks --limit 200"))
+        tasks = reversed(self.host.rows("tasks --limit 200"))
         ended = [task for task in tasks if task["ended_at"] and task["id"] not in self.judged]
         self.judged |= {task["id"] for task in ended}
         copies = [task for task in ended if task["kind"] in ("replicate", "backup")]

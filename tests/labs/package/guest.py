@@ -1,6 +1,7 @@
 """The reference guest of an upgrade. One call lasts all the time, and short ones follow each other beside it."""
 
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -53,10 +54,11 @@ class Guest:
         count = 0
         while not self.is_over.is_set():
             count += 1
+            name = f"the short call of {time.strftime('%T', time.gmtime())} UTC"
             with self.dial() as call:
-                assert all(call.is_up for _ in range(ECHOES)), f"short call {count} has ended"
-                assert call.lost_packets == 0, f"short call {count} has lost {call.lost_packets} packets"
-                assert call.hang_up() == 200, f"short call {count} is not known at its end"
+                assert all(call.is_up for _ in range(ECHOES)), f"{name} has ended"
+                assert call.lost_packets == 0, f"{name} has lost {call.lost_packets} packets"
+                assert call.hang_up() == 200, f"{name} is not known at its end"
         return count
 
     def check_the_call(self) -> None:

@@ -58,11 +58,9 @@ def readiness_of(host: DebianHost) -> Row:
 
 
 class Installation:
-    """Its apt repository offers `packages`. The machines begin with `first_package`."""
+    """Its apt repository offers `packages`."""
 
-    def __init__(
-        self, lab: Lab, subtests: pytest.Subtests, debian: Path, first_package: Path, packages: list[Path]
-    ) -> None:
+    def __init__(self, lab: Lab, subtests: pytest.Subtests, debian: Path, packages: list[Path]) -> None:
         self.lab = lab
         self.subtests = subtests
         self.machines = [lab.add_host(BridgedHost, lab.folder) for _ in range(4)]
@@ -74,7 +72,10 @@ class Installation:
             repository.introduce(host)
             host.add_pool()
             host.power_on()
-            install_package(host, first_package, "lxc btrfs-progs busybox-static restic openssh-client")
+
+    def begin_with(self, package: Path) -> None:
+        for host in self.machines:
+            install_package(host, package, "lxc btrfs-progs busybox-static restic openssh-client")
         self.set_up([self.site])
         self.set_up(self.hosts, f'[outside]\nallow = ["{self.site.address}/32"]\n')
         print(self.site.sh("palisade --version; btrfs --version; lxc-start --version"))

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import Any
 
-from labs.harness import Host, Row, wait
-from labs.harness.debian import PATIENCE
-from labs.package.copies import BACKUP, REPLICATION, document, rows
+from labs.harness import Row, wait
+from labs.harness.debian import PATIENCE, DebianHost
+from labs.package.copies import BACKUP, REPLICATION
 from labs.package.installation import Installation
 
 LISTS = [
@@ -45,6 +45,8 @@ MOVING = (
 )
 JOBS_ONLY_ADD = "a job no longer takes the automatic failover away"
 TOLL_FRAUD_BEGINS = "toll fraud is stopped once all hosts are upgraded, and needs the home country"
+ASKS_AS_A_PHONE = "an upgraded host asks its server on the phones' way, and this lab has no gateway"
+NAMES_THE_PROBES = "the sentence names the probes"
 # The values that this version changes on purpose: the end of the path, the earlier value, a pattern of the later one,
 # and why.
 INTENDED: list[tuple[str, Any, str, str]] = [
@@ -53,18 +55,8 @@ INTENDED: list[tuple[str, Any, str, str]] = [
     (".survival.reason", "the failover is manual", "None", JOBS_ONLY_ADD),
     (".tolls.gap", "older_host", "no_home", TOLL_FRAUD_BEGINS),
     (".tolls.detail", "not all hosts are upgraded", "the home country is not known.*", TOLL_FRAUD_BEGINS),
-    (
-        ".service.reach",
-        None,
-        "no_gateway",
-        "an upgraded host asks its server on the phones' way, and this lab has no gateway",
-    ),
-    (
-        ".fence_detail",
-        "the gateway of LAN does not answer proc1",
-        ".* the probes of proc1",
-        "the sentence names the probes",
-    ),
+    (".service.reach", None, "no_gateway", ASKS_AS_A_PHONE),
+    (".fence_detail", "the gateway of LAN does not answer proc1", ".* the probes of proc1", NAMES_THE_PROBES),
 ]
 
 
@@ -136,16 +128,16 @@ class Comparison:
         self.compare(f"{path} (order)", earlier_order, later_order, {})
 
 
-def lists_of(host: Host) -> Row | None:
+def lists_of(host: DebianHost) -> Row | None:
     """The lists by their commands; None if a copy ran meanwhile."""
-    tasks = rows(host, "tasks --limit 200")
+    tasks = host.rows("tasks --limit 200")
     if any(not task["ended_at"] or task["cleaning_up"] for task in tasks):
         return None
-    lists: Row = {line: rows(host, line) for line in LISTS}
+    lists: Row = {line: host.rows(line) for line in LISTS}
     for server in lists["server list"]:
         name = server["name"]
-        lists[f"server show {name}"] = document(host, f"server show {name}")
-        lists[f"server points {name}"] = rows(host, f"server points {name}")
+        lists[f"server show {name}"] = host.document(f"server show {name}")
+        lists[f"server points {name}"] = host.rows(f"server points {name}")
         if name == "pbx":
             # The troubles of the working guest depend on the audio quality of its last calls.
             del server["troubles"]
@@ -153,18 +145,18 @@ def lists_of(host: Host) -> Row | None:
     for kind in (BACKUP, REPLICATION):
         for job in lists[f"{kind} list"]:
             show = f"{kind} show {job['name']}"
-            runs = document(host, show)["runs"]
+            runs = host.document(show)["runs"]
             if not all(run["ended_at"] for run in runs):
                 return None
-            lists[show] = document(host, f"{show} --run {runs[-1]['id']}")
-    lists["tasks"] = rows(host, "tasks --limit 200")
+            lists[show] = host.document(f"{show} --run {runs[-1]['id']}")
+    lists["tasks"] = host.rows("tasks --limit 200")
     return lists if lists["tasks"] == tasks else None
 
 
 def read_lists(installation: Installation) -> dict[str, Row]:
     """The lists of each host."""
 
-    def read(host: Host) -> Row:
+    def read(host: DebianHost) -> Row:
         return wait(f"{host.name} lists while no copy is at work", lambda: lists_of(host), PATIENCE)
 
     with installation.copies.paused():

@@ -1,11 +1,13 @@
 """A registrar that refuses every password, and the phones that try one."""
 
+import asyncio
 import contextlib
 import socket
 import threading
 from collections.abc import Callable, Iterator
 
 from labs.harness import Host, Lab, Namespace, inside, sip
+from labs.harness.phone import Phone, source_for
 
 ACCOUNT = "100"
 
@@ -53,35 +55,21 @@ def start_registrar(lab: Lab, host: Host) -> None:
     lab.enter_context(repeating(answer))
 
 
-def connect(source: Namespace, server: str) -> socket.socket:
+def register(source: Namespace, server: str, password: str | None) -> int:
+    """The final status, or 0 without an answer. Without a password, the challenge is final."""
+
+    async def ask() -> int:
+        phone = Phone(server, ACCOUNT, source_for(server), password, port=0)
+        async with phone.switched_on():
+            return await phone.register(seconds=2)
+
     with inside(source.pid):
-        wire = socket.socket(type=socket.SOCK_DGRAM)
-    wire.connect((server, 5060))
-    wire.settimeout(2)
-    return wire
-
-
-def ask(wire: socket.socket, request: sip.Message) -> sip.Received | None:
-    try:
-        wire.send(bytes(request))
-        return sip.Received(wire.recv(4096))
-    except OSError:
-        return None
+        return asyncio.run(ask())
 
 
 def is_answered(source: Namespace, server: str) -> bool:
-    with connect(source, server) as wire:
-        return bool(ask(wire, sip.request("REGISTER", ACCOUNT, wire.getsockname(), server)))
+    return register(source, server, None) != 0
 
 
-def registers(source: Namespace, server: str, password: str = sip.password_of(ACCOUNT)) -> bool:
-    with connect(source, server) as wire:
-        first = sip.request("REGISTER", ACCOUNT, wire.getsockname(), server)
-        answer = ask(wire, first)
-        if not answer or not answer.challenge():
-            return False
-        second = sip.request("REGISTER", ACCOUNT, wire.getsockname(), server)
-        second.headers |= {"From": first.headers["From"], "Call-ID": first.headers["Call-ID"], "CSeq": "2 REGISTER"}
-        sip.sign(second, ACCOUNT, password, answer.challenge())
-        answer = ask(wire, second)
-        return answer is not None and answer.status == 200
+def registers(source: Namespace, server: str) -> bool:
+    return register(source, server, sip.password_of(ACCOUNT)) == 200

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labs.harness import GATEWAY, PROJECT, Lab, run
-from labs.harness.debian import DebianHost
+from labs.harness.debian import DebianHost, certify
 
 NAME = "apt.example.com"
 
@@ -29,7 +29,7 @@ class Files(http.server.SimpleHTTPRequestHandler):
 class Repository:
     def __init__(self, lab: Lab, packages: Iterable[Path]) -> None:
         self.served = lab.folder / "apt"
-        self.certificate = lab.folder / "apt.crt"
+        self.certificate = certify(lab.folder, NAME)
         # The path of the agent's socket must be short.
         self.keyring = Path(lab.enter_context(tempfile.TemporaryDirectory(prefix="keyring-")))
         lab.callback(run, "gpgconf", "--homedir", self.keyring, "--kill", "all")
@@ -48,12 +48,8 @@ class Repository:
         run(*self.script(key, f"https://{NAME}", self.served, *packages))
 
     def serve(self, lab: Lab) -> None:
-        key = lab.folder / "apt.key"
-        request = "openssl req -x509 -noenc -newkey ec -pkeyopt ec_paramgen_curve:P-256"
-        names = ["-subj", f"/CN={NAME}", "-addext", f"subjectAltName=DNS:{NAME}"]
-        run(*request.split(), *names, "-keyout", key, "-out", self.certificate)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(self.certificate, key)
+        tls.load_cert_chain(self.certificate)
         files = functools.partial(Files, directory=self.served)
         server = lab.enter_context(http.server.ThreadingHTTPServer((GATEWAY, 443), files))
         server.socket = tls.wrap_socket(server.socket, server_side=True)
@@ -62,4 +58,4 @@ class Repository:
 
     def introduce(self, host: DebianHost) -> None:
         """The host can reach the repository then. It learns nothing of the signing key."""
-        host.trust(self.certificate, GATEWAY, NAME)
+        host.trust(self.certificate.with_name("ca.pem"), GATEWAY, NAME)

@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ from labs.harness import Lab, Namespace, sip, wait
 from labs.harness.debian import PATIENCE, DebianHost, await_whole
 from labs.harness.manual import DOCS, assert_has, manual
 from labs.package.machines import start_machine
-from labs.package.registrations import is_answered, registers, repeating, start_registrar
+from labs.package.registrations import is_answered, register, repeating, start_registrar
 
 pytestmark = pytest.mark.minutes(4)
 
@@ -219,16 +220,15 @@ def behind_router(lab: Lab, name: str, address: str) -> Namespace:
 
 def assert_dropped(hosts: Hosts, source: Namespace, address: str) -> None:
     for index, host in enumerate(hosts):
-        neighbour = hosts[index - 1].network
         host.await_output("nft list ruleset", address)
-        wait("others are answered", lambda neighbour=neighbour, host=host: is_answered(neighbour, host.address))
+        wait("others are answered", partial(is_answered, hosts[index - 1].network, host.address))
         assert not is_answered(source, host.address), f"{host.name} answers {address}"
 
 
 def have_a_guesser_blocked(lab: Lab, hosts: Hosts) -> None:
     attacker = behind_router(lab, "attacker", ATTACKER)
     wait("the registrar answers", lambda: is_answered(attacker, hosts[0].address))
-    with repeating(lambda: registers(attacker, hosts[0].address, password=sip.token())):
+    with repeating(lambda: register(attacker, hosts[0].address, password=sip.token())):
         hosts[0].await_output("palisade blocks", ATTACKER)
     assert_dropped(hosts, attacker, ATTACKER)
 

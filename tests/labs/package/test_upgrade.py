@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from labs.harness import Lab, Row, wait
+from labs.harness import Row, wait
 from labs.harness.debian import PATIENCE, DebianHost, await_whole
 from labs.harness.manual import manual
 from labs.harness.switch import ip
-from labs.package.copies import BACKUP, REPLICATION, document, rows
+from labs.package.copies import BACKUP, REPLICATION
 from labs.package.installation import (
     ABSENT_GATEWAY,
     ADD_SOURCE,
@@ -52,7 +52,7 @@ def run_job(host: DebianHost, job: str) -> None:
     """A new job copies a server that has moved at once, so a run may be at work."""
 
     def is_idle() -> bool:
-        return all(run["ended_at"] for run in document(host, f"replication show {job}")["runs"])
+        return all(run["ended_at"] for run in host.document(f"replication show {job}")["runs"])
 
     wait(f"{job} has no run at work", is_idle, PATIENCE)
     host.palisade(f"replication run {job}")
@@ -77,7 +77,7 @@ def remove_what_is_left_behind(host: DebianHost, name: str) -> None:
     """Five minutes after the takeover its alert would change the server's row, in the middle of a comparison."""
 
     def left_behind() -> list[Row]:
-        return [point for point in rows(host, f"server points {name}") if point["kind"] == "diverged"]
+        return [point for point in host.rows(f"server points {name}") if point["kind"] == "diverged"]
 
     for point in wait(f"{name} has left data behind", left_behind, PATIENCE):
         host.palisade(f"server points {name} --remove {point['id']}")
@@ -118,7 +118,7 @@ def make_a_history(installation: Installation) -> None:
         installation.copy_by_schedule("all old")
 
     def has_alert() -> bool:
-        return "alert" in document(one, "server show early")["troubles"]
+        return "alert" in one.document("server show early")["troubles"]
 
     wait("the data that early has left behind has its alert", has_alert, PATIENCE, pause=1)
 
@@ -129,9 +129,8 @@ def install_during_a_copy(host: DebianHost, source: DebianHost, target: DebianHo
     asked = target if host is source else source
 
     def is_copying() -> bool:
-        return any(
-            task["kind"] == "replicate" and task["done_bytes"] for task in rows(asked, f"tasks --servers {name}")
-        )
+        tasks = asked.rows(f"tasks --servers {name}")
+        return any(task["kind"] == "replicate" and task["done_bytes"] for task in tasks)
 
     # The server and its network are new, so that no row of a list changes.
     asked.palisade(f"network add {name} 10.80.{host.number}.0/24")
@@ -189,7 +188,7 @@ def work_with_both_versions(installation: Installation, new: DebianHost, old: De
 def upgrade_the_site(installation: Installation) -> None:
     """So far it took copies from a newer host. Now it also takes them from an older one."""
     site = installation.site
-    before = {point["id"] for point in rows(site, "site points")}
+    before = {point["id"] for point in site.rows("site points")}
     assert before
     site.sh(ADD_SOURCE)
     assert_upgraded(site.sh(UPGRADE))
@@ -198,14 +197,14 @@ def upgrade_the_site(installation: Installation) -> None:
     await_whole([site])
     with installation.copies.paused():
         installation.copies.judge("upgrade of the site", has_restarted=True)
-    assert before <= {point["id"] for point in rows(site, "site points")}
+    assert before <= {point["id"] for point in site.rows("site points")}
     run_job(installation.hosts[2], "from-old")
     installation.copy_by_schedule("site new")
 
 
 def cgroup_of(host: DebianHost, name: str) -> str:
     """A pattern for its name."""
-    return f"lxc.payload.palisade-.*-{document(host, f'server show {name}')['id']}"
+    return f"lxc.payload.palisade-.*-{host.document(f'server show {name}')['id']}"
 
 
 def cpu_limit(host: DebianHost, name: str) -> int:
@@ -223,9 +222,7 @@ def restart_the_engines(installation: Installation, host: DebianHost, server: st
     """The new service must take over a server that the old one has started."""
     before = first_process(host, server)
     host.sh("systemctl restart palisade-engines")
-    wait(
-        "the limit is accepted", lambda: host.says(f"palisade server set {server} --cpus 1.5") == f"changed {server}\n"
-    )
+    host.await_output(f"palisade server set {server} --cpus 1.5", f"changed {server}\n")
     assert cpu_limit(host, server) == 150_000
     assert first_process(host, server) == before, "the server has been started again"
     installation.copies.judge("restart of the engine service", has_restarted=True)
@@ -249,22 +246,19 @@ def start_the_copies(installation: Installation) -> None:
     one = installation.hosts[0]
     site = installation.site
     with installation.copies.paused():
-        backups = rows(one, "backup list --dataset cloud --servers pbx")
+        backups = one.rows("backup list --dataset cloud --servers pbx")
         for backup in (backups[-1], backups[0]):
             one.palisade(f"backup check {backup['id']}")
         site.palisade("site drill main pbx")
-        assert "no errors were found" in site.sh(
-            "restic --repo /srv/restic check --no-lock --read-data", RESTIC_PASSWORD
-        )
+        findings = site.sh("restic --repo /srv/restic check --no-lock --read-data", RESTIC_PASSWORD)
+        assert "no errors were found" in findings
     installation.copies.judge("at the end")
 
 
 @NEEDS
 @pytest.mark.minutes(36)
-def test_calls_copies_and_lists_outlast_every_mix_of_versions(
-    lab: Lab, subtests: pytest.Subtests, trixie: Path, dist: Path, last_package: Path
-):
-    installation = Installation(lab, subtests, trixie, last_package, [last_package, *dist.glob("*.deb")])
+def test_calls_copies_and_lists_outlast_every_mix_of_versions(installation: Installation, last_package: Path):
+    installation.begin_with(last_package)
     one, two, three = installation.hosts
     make_choices(one)
     installation.start_guest(ABSENT_GATEWAY)
@@ -295,5 +289,5 @@ def test_calls_copies_and_lists_outlast_every_mix_of_versions(
     installation.guest.assert_runs_on()
     start_the_copies(installation)
     assert readiness_of(one)["defaults"]["copy_every"] == "off"
-    assert document(one, "settings show")["block_scope"] == "signalling"
+    assert one.document("settings show")["block_scope"] == "signalling"
     installation.guest.hang_up()

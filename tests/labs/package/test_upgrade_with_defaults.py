@@ -5,10 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from labs.harness import GATEWAY, Lab, releases, wait
+from labs.harness import GATEWAY, releases, wait
 from labs.harness.debian import PATIENCE, DebianHost, await_whole
 from labs.harness.manual import assert_has
-from labs.package.copies import document, rows
 from labs.package.installation import (
     ABSENT_GATEWAY,
     ADD_SOURCE,
@@ -26,6 +25,7 @@ pytestmark = NEEDS
 
 # The commit of 0.2.0, whose clusters had other defaults.
 EARLY_RELEASE = "74b6450e"
+LEASES = ["leases-by-gateway", "leases-by-majority"]
 
 
 @pytest.fixture(scope="session")
@@ -37,7 +37,7 @@ def await_default_copies(installation: Installation) -> None:
     """A server that would fail over has a lease, which an upgrade could let run out."""
 
     def would_fail_over() -> bool:
-        survival = document(installation.hosts[0], "server show pbx")["survival"] or {}
+        survival = installation.hosts[0].document("server show pbx")["survival"] or {}
         return survival.get("fate") == "fails_over"
 
     wait("the guest would fail over", would_fail_over, PATIENCE, pause=1)
@@ -70,9 +70,9 @@ def upgrade(installation: Installation, groups: list[list[BridgedHost]]) -> None
 
 def await_defaults_of_a_new_cluster(host: DebianHost) -> None:
     def fences() -> set[str]:
-        return {network["fence"] for network in rows(host, "network list")}
+        return {network["fence"] for network in host.rows("network list")}
 
-    wait("blocks close all ports", lambda: document(host, "settings show")["block_scope"] == "servers", PATIENCE)
+    wait("blocks close all ports", lambda: host.document("settings show")["block_scope"] == "servers", PATIENCE)
     wait("the networks have the gateway's fence", lambda: fences() == {"gateway"}, PATIENCE)
     readiness = readiness_of(host)
     assert readiness["defaults"]["copy_every"] == "5m"
@@ -84,22 +84,21 @@ def await_defaults_of_a_new_cluster(host: DebianHost) -> None:
 
 
 @pytest.mark.minutes(8)
-@pytest.mark.parametrize("gateway", [GATEWAY, ABSENT_GATEWAY], ids=["leases-by-gateway", "leases-by-majority"])
-def test_all_hosts_are_upgraded_at_once(
-    lab: Lab, subtests: pytest.Subtests, trixie: Path, dist: Path, last_package: Path, gateway: str
-):
-    installation = Installation(lab, subtests, trixie, last_package, [last_package, *dist.glob("*.deb")])
+@pytest.mark.parametrize("gateway", [GATEWAY, ABSENT_GATEWAY], ids=LEASES)
+def test_all_hosts_are_upgraded_at_once(installation: Installation, last_package: Path, gateway: str):
+    installation.begin_with(last_package)
     installation.start_guest(gateway)
 
     upgrade(installation, [installation.machines])
 
 
 @pytest.mark.minutes(15)
+@pytest.mark.parametrize("gateway", [GATEWAY, pytest.param(ABSENT_GATEWAY, marks=pytest.mark.soak)], ids=LEASES)
 def test_an_early_cluster_is_upgraded_in_turn_and_gets_the_defaults_of_a_new_one(
-    lab: Lab, subtests: pytest.Subtests, trixie: Path, dist: Path, last_package: Path, early_package: Path
+    installation: Installation, early_package: Path, last_package: Path, gateway: str
 ):
-    installation = Installation(lab, subtests, trixie, early_package, [last_package, *dist.glob("*.deb")])
-    installation.start_guest(GATEWAY)
+    installation.begin_with(early_package)
+    installation.start_guest(gateway)
     for host in installation.machines:
         install_package(host, last_package)
         await_whole([installation.site])

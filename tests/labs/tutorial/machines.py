@@ -31,10 +31,36 @@ palisade user list
 
 
 class BareHost(DebianHost):
+    premises: "Premises"
+
     def __init__(self, program: Path, folder: Path, number: int) -> None:
         super().__init__(program, folder, number)
         self.address = f"192.0.2.{10 + number}"
         self.gateway = GATEWAY
+        self.configures_network = True
+
+    def install_debian(self) -> None:
+        self.install_system(self.premises.model)
+        (self.root / "etc/network/interfaces").write_text(INTERFACES.format(address=self.address))
+
+    def ssh(self, *words: str) -> list[str]:
+        """The command that reaches it from the office."""
+        options = ["-F", "none", "-i", self.premises.key, *SSH_OPTIONS]
+        return self.premises.office.enter("ssh", *options, f"root@{self.address}", *words)
+
+    def await_ssh(self) -> None:
+        def answers() -> bool:
+            return not subprocess.run(self.ssh("-n", "true"), capture_output=True, check=False).returncode
+
+        wait(f"{self.name} answers SSH", answers)
+
+    def power_on(self) -> None:
+        super().power_on()
+        self.await_ssh()
+
+    def reboot(self) -> None:
+        self.power_off()
+        self.power_on()
 
     def fingerprint(self) -> str:
         """Everything that setup can change on a host."""
@@ -54,16 +80,15 @@ class Premises:
         self.hosts = [lab.add_host(BareHost, lab.folder) for _ in range(hosts)]
         self.model = self.make_model(debian)
         for host in self.hosts:
-            host.configures_network = True
-            host.at_boot.append(lambda _, host=host: self.await_ssh(host))
-            self.install_debian(host)
+            host.premises = self
+            host.install_debian()
             host.add_disk("sdb")
             host.add_disk("sdc")
             host.power_on()
 
     def make_model(self, debian: Path) -> Path:
         """A minimal Debian with the network tool and the SSH of its installer."""
-        model = self.lab.add_host(BareHost, self.lab.folder)
+        model = self.lab.add_host(DebianHost, self.lab.folder)
         model.install_system(debian)
         model.power_on()
         model.sh("apt-get install -y ifupdown openssh-server libpam-systemd")
@@ -74,17 +99,3 @@ class Premises:
         self.services.introduce(model)
         model.put(*releases.dist().glob("*.deb"))
         return model.root
-
-    def install_debian(self, host: BareHost) -> None:
-        host.install_system(self.model)
-        (host.root / "etc/network/interfaces").write_text(INTERFACES.format(address=host.address))
-
-    def ssh(self, host: BareHost, *words: str) -> list[str]:
-        return self.office.enter("ssh", "-F", "none", "-i", self.key, *SSH_OPTIONS, f"root@{host.address}", *words)
-
-    def await_ssh(self, host: BareHost) -> None:
-        def answers() -> bool:
-            command = self.ssh(host, "true")
-            return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
-
-        wait(f"{host.name} answers SSH", answers)

@@ -21,14 +21,13 @@ RINGS_WITHIN = 3
 
 
 class Keyboard:
-    def __init__(self, premises: Premises) -> None:
-        self.premises = premises
+    def __init__(self) -> None:
         self.commands = Counter[str]()
 
     def enter(self, host: BareHost, command: str, answers: dict[str, str] | None = None) -> str:
         """Returns the screen."""
         self.commands[host.name] += len(re.split(r"&&|\|\||[;|]", command))
-        terminal = Terminal(self.premises, host, command)
+        terminal = Terminal(host, command)
         for question, answer in (answers or {}).items():
             terminal.answer(question, answer)
         screen = terminal.end()
@@ -91,13 +90,11 @@ class Browser:
 class DeskPhone(Baresip):
     """It has the password that the console has shown."""
 
-    settings = "call_max_calls 64\n"
-
     def __init__(self, premises: Premises, server: str, account: str, password: str) -> None:
         self.noted_password = password
         with inside(premises.office.pid):
             super().__init__(premises.lab.folder / f"phone-{account}", OFFICE, server, index=int(account) - 100)
-        premises.lab.callback(self.close)
+        premises.lab.enter_context(self)
         wait(f"{account} registers", lambda: "200 OK" in self.log.read_text())
 
     def password(self) -> str:

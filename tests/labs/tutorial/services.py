@@ -10,7 +10,7 @@ import threading
 from pathlib import Path
 
 from labs.harness import PROJECT, TOOLS, Lab, Namespace, SetupError, inside, releases, run, wait
-from labs.harness.debian import DebianHost
+from labs.harness.debian import DebianHost, certify
 
 ADDRESS = "192.0.2.251"
 PASSWORD = "Tq4-of-the-test"
@@ -69,7 +69,7 @@ class Services:
         self.backups.mkdir(parents=True)
         self.machine = lab.switch.attach("services")
         self.machine.ip(f"address add {ADDRESS}/24 dev eth0", f"route add default via {gateway}")
-        both = self.certify()
+        both = certify(self.folder, *NAMES)
         smtp = [TOOLS / "aiosmtpd/bin/python", "-B", PROJECT / "tests/tools/smtp_server.py"]
         lab.start("mail", *self.machine.enter(*smtp, self.folder, PASSWORD, ADDRESS, 587))
         rest = f"rclone serve restic --config= --addr {ADDRESS}:443 --user pbx --pass {PASSWORD}".split()
@@ -77,17 +77,6 @@ class Services:
         self.start_mirror(lab)
         wait("the mail server listens", lambda: accepts_connections(self.machine, ADDRESS, 587))
         wait("the backup server listens", lambda: accepts_connections(self.machine, ADDRESS, 443))
-
-    def certify(self) -> Path:
-        """Returns a file with the servers' certificate and key."""
-        request = "openssl req -x509 -noenc -newkey ec -pkeyopt ec_paramgen_curve:P-256"
-        new = ["env", "--chdir", self.folder, *request.split()]
-        run(*new, "-subj", "/CN=authority", "-keyout", "ca.key", "-out", "ca.pem")
-        issuer = ["-CA", "ca.pem", "-CAkey", "ca.key"]
-        names = ",".join(f"DNS:{name}" for name in NAMES)
-        extensions = ["-addext", f"subjectAltName={names}", "-addext", "basicConstraints=CA:FALSE"]
-        run(*new, "-subj", "/CN=services", *issuer, *extensions, "-keyout", "both.pem", "-out", "both.pem")
-        return self.folder / "both.pem"
 
     def start_mirror(self, lab: Lab) -> None:
         DOWNLOADS.mkdir(parents=True, exist_ok=True)

@@ -6,7 +6,7 @@ import select
 import subprocess
 
 from labs.harness.debian import PATIENCE
-from labs.tutorial.machines import BareHost, Premises
+from labs.tutorial.machines import BareHost
 
 QUESTION = re.compile(r"(?:^|\n)([^\n]*[\])]: )$")
 
@@ -14,11 +14,11 @@ QUESTION = re.compile(r"(?:^|\n)([^\n]*[\])]: )$")
 class Terminal:
     """It runs one command on a host, by SSH."""
 
-    def __init__(self, premises: Premises, host: BareHost, command: str) -> None:
-        ssh = premises.ssh(host, "-tt", command)
+    def __init__(self, host: BareHost, command: str) -> None:
+        ssh = host.ssh("-tt", command)
         self.process = subprocess.Popen(ssh, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        premises.lab.enter_context(self.process)
-        premises.lab.callback(self.process.kill)
+        host.premises.lab.enter_context(self.process)
+        host.premises.lab.callback(self.process.kill)
         assert self.process.stdin and self.process.stdout
         self.keyboard = self.process.stdin.fileno()
         self.output = self.process.stdout.fileno()

@@ -1,6 +1,5 @@
 """Both disks of a mirror go, one after the other, and then the system. A database writes, and has no other copy."""
 
-import json
 import re
 import shutil
 from pathlib import Path
@@ -61,13 +60,12 @@ class Database:
 
 
 def pool_alerts(host: BareHost) -> dict[str, str]:
-    alerts = map(json.loads, host.palisade("alerts --format jsonl").splitlines())
-    lasting = [alert for alert in alerts if alert["kind"].startswith("pool-") and not alert["ended_at"]]
+    lasting = [alert for alert in host.rows("alerts") if alert["kind"].startswith("pool-") and not alert["ended_at"]]
     return {alert["kind"]: f"{alert['text']}; {alert['remedy']}" for alert in lasting}
 
 
 def statuses(host: BareHost) -> list[str]:
-    return [row["status"] for row in json.loads(host.palisade("cluster status --format json"))["hosts"]]
+    return [row["status"] for row in host.document("cluster status")["hosts"]]
 
 
 def invitation(host: BareHost) -> str:
@@ -78,12 +76,6 @@ def lose_disk(database: Database, disk: str, observer: BareHost) -> None:
     database.host.break_disk(disk)
     database.await_rows()
     wait("the alert", lambda: "pool-disk-failing" in pool_alerts(observer), PATIENCE)
-
-
-def reboot(database: Database) -> None:
-    database.host.power_off()
-    database.host.power_on()
-    database.check_and_write()
 
 
 def replace_disk(host: BareHost, observer: BareHost) -> None:
@@ -98,9 +90,9 @@ def replace_disk(host: BareHost, observer: BareHost) -> None:
     wait("the alerts end", lambda: not pool_alerts(observer), PATIENCE)
 
 
-def reinstall(premises: Premises, host: BareHost, observer: BareHost) -> None:
+def reinstall(host: BareHost, observer: BareHost) -> None:
     host.power_off()
-    premises.install_debian(host)
+    host.install_debian()
     host.power_on()
     host.sh(INSTALL)
     # The alert comes after 4 s, but a host can be replaced only once the log has it as inactive.
@@ -121,11 +113,13 @@ def test_no_row_is_lost_with_both_disks_and_the_system(lab: Lab, debian: Path):
     database = Database(lab, host)
 
     lose_disk(database, "sdb", observer=first)
-    reboot(database)
+    host.reboot()
+    database.check_and_write()
     replace_disk(host, observer=first)
     lose_disk(database, "sdc", observer=first)
-    reinstall(premises, host, observer=first)
+    reinstall(host, observer=first)
 
     database.check_and_write()
     assert len(statuses(first)) == len(premises.hosts)
-    reboot(database)
+    host.reboot()
+    database.check_and_write()

@@ -42,37 +42,22 @@ INTERRUPT = "\x03"
 
 
 @pytest.fixture(scope="module")
-def premises(request: pytest.FixtureRequest, debian: Path) -> Iterator[Premises]:
-    """The tests share one host. Those that leave it set up come last, and begin with `reset`."""
+def host(request: pytest.FixtureRequest, debian: Path) -> Iterator[BareHost]:
+    """The tests share it. Those that leave it set up come last, and begin with `reset`."""
     with opened_lab(request) as lab:
-        premises = Premises(lab, debian, hosts=1)
+        [host] = Premises(lab, debian, hosts=1).hosts
         packages = f"lxc btrfs-progs restic bridge-utils iputils-ping fdisk {DHCP_CLIENTS[debian.name]}"
-        premises.hosts[0].sh(script_to_install(packages))
-        yield premises
-
-
-@pytest.fixture
-def host(premises: Premises) -> BareHost:
-    return premises.hosts[0]
-
-
-def type_in(premises: Premises, command: str) -> Terminal:
-    return Terminal(premises, premises.hosts[0], command)
+        host.sh(script_to_install(packages))
+        yield host
 
 
 @contextlib.contextmanager
-def ending_as_before(premises: Premises) -> Iterator[None]:
-    [host] = premises.hosts
+def ending_as_before(host: BareHost) -> Iterator[None]:
     before = host.sh(SHOW_NETWORK)
     yield
     wait("the trial has ended", lambda: not (host.root / "var/lib/palisade-bridge").exists())
-    premises.await_ssh(host)
+    host.await_ssh()
     assert host.sh(SHOW_NETWORK) == before
-
-
-def reboot(host: BareHost) -> None:
-    host.power_off()
-    host.power_on()
 
 
 def reset(host: BareHost, interfaces: str = LOOPBACK, networkd: str = "") -> None:
@@ -82,28 +67,27 @@ def reset(host: BareHost, interfaces: str = LOOPBACK, networkd: str = "") -> Non
     host.write("/etc/network/interfaces", interfaces)
     host.write("/etc/systemd/network/10-lan.network", networkd)
     host.sh(f"systemctl {'enable' if networkd else 'disable'} systemd-networkd")
-    reboot(host)
+    host.reboot()
 
 
-def assert_refused(premises: Premises, options: str, *reasons: str) -> None:
-    with ending_as_before(premises):
-        assert_has(type_in(premises, f"palisade setup --new --no-questions {options}").end(2), *reasons)
+def assert_refused(host: BareHost, options: str, *reasons: str) -> None:
+    with ending_as_before(host):
+        assert_has(Terminal(host, f"palisade setup --new --no-questions {options}").end(2), *reasons)
 
 
-def unconfirmed_bridge(premises: Premises) -> Terminal:
-    terminal = type_in(premises, BRIDGE)
+def unconfirmed_bridge(host: BareHost) -> Terminal:
+    terminal = Terminal(host, BRIDGE)
     terminal.expect("Keep the bridge?")
     return terminal
 
 
-def decline_and_then_keep_the_bridge(premises: Premises, tool: str) -> None:
-    [host] = premises.hosts
-    with ending_as_before(premises):
-        terminal = unconfirmed_bridge(premises)
+def decline_and_then_keep_the_bridge(host: BareHost, tool: str) -> None:
+    with ending_as_before(host):
+        terminal = unconfirmed_bridge(host)
         terminal.answer("Keep the bridge?", "no")
         assert "taken back: you did not confirm it" in terminal.end(1)
-    assert_has(type_in(premises, f"{BRIDGE} --no-questions").end(), f"with {tool}", "one-time password")
-    reboot(host)
+    assert_has(Terminal(host, f"{BRIDGE} --no-questions").end(), f"with {tool}", "one-time password")
+    host.reboot()
     assert_has(host.sh("ip address show br0"), host.address, host.mac)
     assert "palisade-bridge" not in host.sh(SHOW_NETWORK)
     assert "inet" not in host.sh("ip address show eth0 scope global")
@@ -114,27 +98,27 @@ def decline_and_then_keep_the_bridge(premises: Premises, tool: str) -> None:
     [("swap", "mkswap"), ("gpt", "echo label:gpt | sfdisk --no-reread --no-tell-kernel"), ("btrfs", "mkfs.btrfs")],
     ids=["swap", "gpt", "btrfs"],
 )
-def test_a_disk_with_data_is_refused(premises: Premises, host: BareHost, kind: str, make: str):
+def test_a_disk_with_data_is_refused(host: BareHost, kind: str, make: str):
     host.sh(f"{make} /dev/sdc")
     before = host.sh(DIGEST_OF_DISKS)
 
-    assert_refused(premises, "--bridge-on auto --erase-disks sdb,sdc", f"'/dev/sdc' holds data ({kind})")
+    assert_refused(host, "--bridge-on auto --erase-disks sdb,sdc", f"'/dev/sdc' holds data ({kind})")
 
     assert host.sh(DIGEST_OF_DISKS) == before
     host.sh("wipefs --all --force /dev/sdc")
 
 
-def test_a_disk_that_is_named_twice_is_refused(premises: Premises, host: BareHost):
+def test_a_disk_that_is_named_twice_is_refused(host: BareHost):
     host.sh("ln -s sdb /dev/same")
-    assert_refused(premises, "--erase-disks sdb,same", "'same' is named twice")
+    assert_refused(host, "--erase-disks sdb,same", "'same' is named twice")
 
 
-def test_a_mounted_disk_is_not_offered_and_yes_erases_no_disk(premises: Premises, host: BareHost):
+def test_a_mounted_disk_is_not_offered_and_yes_erases_no_disk(host: BareHost):
     host.sh("mkfs.btrfs /dev/sdc; mount /dev/sdc /mnt")
-    assert_refused(premises, "--erase-disks sdc", "'/dev/sdc' is in use")
+    assert_refused(host, "--erase-disks sdc", "'/dev/sdc' is in use")
 
-    with ending_as_before(premises):
-        terminal = type_in(premises, BRIDGE.replace("--erase-disks none", "--yes"))
+    with ending_as_before(host):
+        terminal = Terminal(host, BRIDGE.replace("--erase-disks none", "--yes"))
         terminal.answer("Disks to ERASE", "yes")
         terminal.answer("Disks to ERASE", END_OF_INPUT)
         assert_has(terminal.end(2), "  /dev/sdb  16", "[none]", "'yes' is not a disk")
@@ -170,88 +154,88 @@ def test_a_mounted_disk_is_not_offered_and_yes_erases_no_disk(premises: Premises
         ),
     ],
 )
-def test_an_unsafe_bridge_is_refused(premises: Premises, host: BareHost, change: str, undo: str, reason: str):
-    with ending_as_before(premises):
+def test_an_unsafe_bridge_is_refused(host: BareHost, change: str, undo: str, reason: str):
+    with ending_as_before(host):
         host.sh(change)
-        screen = type_in(premises, "palisade setup --new --no-questions --bridge-on eth0").end(2)
+        screen = Terminal(host, "palisade setup --new --no-questions --bridge-on eth0").end(2)
         host.sh(undo)
     assert_has(screen, reason, "networks.md")
 
 
-def test_addresses_that_do_not_fit_the_network_are_refused(premises: Premises):
-    assert_refused(premises, "--bridge-on eth0 --reach 192.0.2.9", "answers no ping")
-    assert_refused(premises, "--bridge-on eth0 --server-addresses 10.0.0.1-10.0.0.9", "is not in 192.0.2.0/24")
+def test_addresses_that_do_not_fit_the_network_are_refused(host: BareHost):
+    assert_refused(host, "--bridge-on eth0 --reach 192.0.2.9", "answers no ping")
+    assert_refused(host, "--bridge-on eth0 --server-addresses 10.0.0.1-10.0.0.9", "is not in 192.0.2.0/24")
 
 
-def test_a_bridge_that_cuts_the_host_off_is_taken_back(premises: Premises, host: BareHost):
+def test_a_bridge_that_cuts_the_host_off_is_taken_back(host: BareHost):
     host.sh("nft add table bridge own")
     host.sh("nft 'add chain bridge own in { type filter hook input priority 0; policy drop; }'")
-    with ending_as_before(premises):
-        assert f"taken back: {GATEWAY} no longer answered ping" in type_in(premises, f"{BRIDGE} --no-questions").end(1)
+    with ending_as_before(host):
+        assert f"taken back: {GATEWAY} no longer answered ping" in Terminal(host, f"{BRIDGE} --no-questions").end(1)
     host.sh("nft delete table bridge own")
 
 
-def test_an_address_without_a_file_is_not_lost(premises: Premises, host: BareHost):
+def test_an_address_without_a_file_is_not_lost(host: BareHost):
     host.ip("address add 192.0.2.111/24 dev eth0", "route add 203.0.113.128/25 via 192.0.2.2")
-    with ending_as_before(premises):
-        assert "taken back: it did not get the address 192.0.2.111" in type_in(premises, BRIDGE).end(1)
-    reboot(host)
+    with ending_as_before(host):
+        assert "taken back: it did not get the address 192.0.2.111" in Terminal(host, BRIDGE).end(1)
+    host.reboot()
 
 
-def test_the_bridge_is_taken_back_if_the_session_dies(premises: Premises):
-    with ending_as_before(premises):
-        unconfirmed_bridge(premises).process.kill()
+def test_the_bridge_is_taken_back_if_the_session_dies(host: BareHost):
+    with ending_as_before(host):
+        unconfirmed_bridge(host).process.kill()
 
 
-def test_the_bridge_is_taken_back_if_the_power_fails(premises: Premises, host: BareHost):
-    with ending_as_before(premises):
-        unconfirmed_bridge(premises)
-        reboot(host)
+def test_the_bridge_is_taken_back_if_the_power_fails(host: BareHost):
+    with ending_as_before(host):
+        unconfirmed_bridge(host)
+        host.reboot()
 
 
-def test_the_bridge_takes_over_ipv6_and_routes_from_ifupdown(premises: Premises, host: BareHost):
+def test_the_bridge_takes_over_ipv6_and_routes_from_ifupdown(host: BareHost):
     host.write("/etc/network/interfaces.d/lan", NIC.format(address=host.address) + IPV6_AND_ROUTES)
     reset(host, "source interfaces.d/*\n")
 
-    decline_and_then_keep_the_bridge(premises, "ifupdown")
+    decline_and_then_keep_the_bridge(host, "ifupdown")
 
     assert_has(host.sh("ip address show br0"), "mtu 1400", "2001:db8::11")
     assert "via 192.0.2.2 dev br0" in host.sh("ip route")
     host.sh("rm /etc/network/interfaces.d/lan")
 
 
-def test_the_bridge_takes_over_dhcp_from_ifupdown(premises: Premises, host: BareHost):
+def test_the_bridge_takes_over_dhcp_from_ifupdown(host: BareHost):
     only_dhcp = ["--no-daemon", "--conf-file=/dev/null", "--port=0", "--leasefile-ro"]
     lease = ["--dhcp-range=192.0.2.0,static", f"--dhcp-host={host.mac},{host.address}"]
-    premises.lab.start("dhcp", "dnsmasq", *only_dhcp, *lease)
+    host.premises.lab.start("dhcp", "dnsmasq", *only_dhcp, *lease)
     reset(host, "auto eth0\niface eth0 inet dhcp\n")
 
-    decline_and_then_keep_the_bridge(premises, "ifupdown")
+    decline_and_then_keep_the_bridge(host, "ifupdown")
 
 
-def test_the_bridge_is_made_with_networkd(premises: Premises, host: BareHost):
+def test_the_bridge_is_made_with_networkd(host: BareHost):
     reset(host, networkd=NETWORKD)
-    decline_and_then_keep_the_bridge(premises, "systemd-networkd")
+    decline_and_then_keep_the_bridge(host, "systemd-networkd")
 
 
-def test_the_command_for_scripts_finishes_interrupted_runs(premises: Premises, host: BareHost):
+def test_the_command_for_scripts_finishes_interrupted_runs(host: BareHost):
     reset(host, INTERFACES.format(address=host.address))
     [command] = commands(section("install.md", "Set up from a script"))
     keys = f"RESTIC_REST_USERNAME=pbx\nRESTIC_REST_PASSWORD={PASSWORD}\nRESTIC_PASSWORD=another {PASSWORD}\n"
     host.write("keys.env", keys, mode="600")
     host.write("mail.txt", "wrong\n", mode="600")
 
-    terminal = unconfirmed_bridge(premises)
-    assert "another `palisade setup` runs" in type_in(premises, command).end(3)
+    terminal = unconfirmed_bridge(host)
+    assert "another `palisade setup` runs" in Terminal(host, command).end(3)
     terminal.answer("Keep the bridge?", INTERRUPT)
     terminal.process.wait()
 
     host.sh("systemctl mask palisade-engines")
-    assert_has(type_in(premises, command).end(1), "took back the bridge", "made the bridge", "made a mirror")
+    assert_has(Terminal(host, command).end(1), "took back the bridge", "made the bridge", "made a mirror")
     host.sh("systemctl unmask palisade-engines")
     host.write("/srv/palisade/proof", "kept\n")
-    reboot(host)
-    assert_has(type_in(premises, command).end(1), "made the pool", "the test mail failed")
+    host.reboot()
+    assert_has(Terminal(host, command).end(1), "made the pool", "the test mail failed")
 
     host.write("mail.txt", f"{PASSWORD}\n", mode="600")
     finished = json.loads(host.sh(f"{command} 2>log || cat log"))
@@ -265,5 +249,5 @@ def test_the_command_for_scripts_finishes_interrupted_runs(premises: Premises, h
     assert "join" not in again
     assert host.fingerprint() == before
     assert host.sh("cat /srv/palisade/proof") == "kept\n"
-    subjects = premises.services.subjects("owner@example.com")
+    subjects = host.premises.services.subjects("owner@example.com")
     assert sum("test" in subject.lower() for subject in subjects) == 1

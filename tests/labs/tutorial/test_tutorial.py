@@ -98,7 +98,7 @@ def switch_on(premises: Premises, dead: BareHost, phones: Phones) -> None:
 @pytest.mark.needs(packages=["rclone", "pngquant"])
 def test_a_reader_gets_from_bare_hosts_to_a_customer_who_survives_a_pulled_plug(lab: Lab, debian: Path):
     premises = Premises(lab, debian, hosts=3)
-    keyboard = Keyboard(premises)
+    keyboard = Keyboard()
     started = time.monotonic()
     link, join = set_up_the_hosts(premises, keyboard)
 
@@ -122,5 +122,5 @@ def test_a_reader_gets_from_bare_hosts_to_a_customer_who_survives_a_pulled_plug(
 
     for host, command in zip(premises.hosts, [SETUP, join, join], strict=True):
         before = host.fingerprint()
-        assert "Nothing was changed." in Terminal(premises, host, command).end()
+        assert "Nothing was changed." in Terminal(host, command).end()
         assert host.fingerprint() == before
