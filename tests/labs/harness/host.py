@@ -157,6 +157,13 @@ class Host:
             raise Failure(f"`palisade {line}` on {self.name}: {output}")
         return done.stdout
 
+    def refusal(self, line: str) -> str:
+        """Runs a command of Palisade that must fail, and returns its output."""
+        done = self.attempt(line)
+        if not done.returncode:
+            raise Failure(f"`palisade {line}` on {self.name} succeeds: {done.stdout}")
+        return done.stdout + done.stderr
+
     def once_ready(self, line: str) -> None:
         """Runs a command that is refused while a host has just started."""
         end = time.monotonic() + TIMEOUT / 2
@@ -310,6 +317,12 @@ class Host:
 
     def open_alerts(self) -> set[str]:
         return {alert["kind"] for alert in self.read("/alerts")["items"] if not alert["ended_at"]}
+
+    def await_alert(self, kind: str, seconds: float = TIMEOUT) -> None:
+        wait(f"`{kind}` opens", lambda: kind in self.open_alerts(), seconds, pause=1)
+
+    def await_end_of_alert(self, kind: str) -> None:
+        wait(f"`{kind}` ends", lambda: kind not in self.open_alerts(), pause=1)
 
     def open_tasks(self) -> list[Row]:
         return [task for task in self.read("/vps-tasks")["items"] if task["state"] == "running" or task["cleaning_up"]]
