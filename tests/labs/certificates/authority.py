@@ -72,7 +72,9 @@ class Authority:
         )
         self.start_name_server()
         self.start_pebble(life, binds_accounts)
-        self.start_proxy()
+        proxy = lab.enter_context(Proxy(self))
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        lab.callback(proxy.shutdown)
 
     def start_name_server(self) -> None:
         others = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv4=", "-defaultIPv6="]
@@ -110,11 +112,6 @@ class Authority:
         self.lab.start("pebble", "env", "--ignore-environment", *PEBBLE_VARIABLES, *command)
         wait("pebble starts", lambda: listens(MANAGEMENT) and listens(PEBBLE))
         self.root.write_bytes(self.look_up("/roots/0"))
-
-    def start_proxy(self) -> None:
-        proxy = self.lab.enter_context(Proxy(self))
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        self.lab.callback(proxy.shutdown)
 
     def ask(self, port: int, method: str, path: str, body: bytes, headers: Row) -> Response:
         tls = ssl.create_default_context(cafile=self.certificate)

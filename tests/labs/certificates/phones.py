@@ -1,21 +1,14 @@
 """Two real phones on TLS in one office: Linphone, which trusts only pebble's root, and baresip, which calls it."""
 
-import contextlib
 from pathlib import Path
 
 from labs.certificates.steps import PBX
-from labs.harness import TIMEOUT, Cluster, Lab, sip, wait
+from labs.harness import TIMEOUT, Lab, wait
 from labs.harness.office import Office
 from labs.harness.softphones import EchoingBaresip, Linphone
 
 OFFICE = "10.77.0.240"
 TLS_PORT = 5061
-
-
-def add_accounts(cluster: Cluster, template: str) -> None:
-    script = f"cat >/etc/{template}/accounts; systemctl is-system-running --wait || true; systemctl reload {template}"
-    accounts = "".join(f"{account} {sip.password_of(account)}\n" for account in ("100", "101"))
-    cluster.host.inside("pbx", "sh", "-ec", script, stdin=accounts)
 
 
 class Caller(EchoingBaresip):
@@ -25,14 +18,14 @@ class Caller(EchoingBaresip):
 
     def __init__(self, lab: Lab, office: Office, address: str) -> None:
         super().__init__(lab.folder / "phone-0", office, f"{address}:{TLS_PORT}", 0, "tls")
-        lab.enter_context(contextlib.closing(self))
+        lab.enter_context(self)
 
 
 class CheckingPhone(Linphone):
     def __init__(self, lab: Lab, office: Office, root: Path) -> None:
         self.authority = root
         super().__init__(lab.folder / "phone-1", office, PBX, 1, "tls")
-        lab.enter_context(contextlib.closing(self))
+        lab.enter_context(self)
 
     def registers(self) -> bool:
         """Whether it registers on a new connection."""

@@ -6,10 +6,8 @@ from labs.harness.host import API_PORT
 
 CONSOLE = "console.example.com"
 PBX = "pbx.example.com"
-KEY = "/etc/palisade/tls/key.pem"
 # The options of a server that runs no telephone system.
 SMALL = "--memory 128M --grace 1"
-IMPATIENT = "[alerts]\npatience_seconds = 1  # A certificate of the lab may end before an alert would open."
 
 
 def listed(cluster: Cluster, name: str) -> Row:
@@ -26,8 +24,10 @@ def await_shown(cluster: Cluster, authority: Authority, name: str, address: str,
     wait(f"{address}:{port} shows the certificate for {name}", is_shown)
 
 
-def await_renewal(cluster: Cluster, name: str, former: str) -> None:
-    wait(f"{name} gets another certificate", lambda: listed(cluster, name)["serial"] != former, pause=1)
+def renew(cluster: Cluster, name: str = PBX) -> None:
+    former = listed(cluster, name)["serial"]
+    cluster.palisade(f"certificate renew {name}")
+    assert listed(cluster, name)["serial"] != former
 
 
 def secure_console(cluster: Cluster, authority: Authority) -> None:
@@ -43,10 +43,3 @@ def add_small_server(cluster: Cluster, authority: Authority, host: str = "h1") -
     address = cluster.add_server("pbx", SMALL, host=cluster.named(host), is_watched=False)
     authority.point(PBX, address)
     return address
-
-
-def refusal(cluster: Cluster, line: str) -> str:
-    """The output of a command that must fail."""
-    done = cluster.host.attempt(line)
-    assert done.returncode, f"`{line}` succeeds: {done.stdout}"
-    return done.stdout + done.stderr

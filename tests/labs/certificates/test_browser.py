@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labs.certificates.authority import Authority
-from labs.certificates.steps import CONSOLE, add_small_server, secure_console
+from labs.certificates.steps import CONSOLE, add_small_server, renew, secure_console
 from labs.harness import Cluster, Lab, run
 from labs.harness.host import API_PORT
 
@@ -48,7 +48,7 @@ def test_a_browser_accepts_the_console_also_after_a_renewal_and_the_death_of_a_h
     visit("manage")
     assert cluster.host.read("/partitions/bank/certificate-names") == {"names": ["*.bank.example.com"]}
 
-    cluster.palisade(f"certificate renew {CONSOLE}")
+    renew(cluster, CONSOLE)
     visit("look")
 
     cluster.lead(cluster.named("h2"))

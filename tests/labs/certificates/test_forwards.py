@@ -10,13 +10,14 @@ import subprocess
 import pytest
 
 from labs.certificates.authority import Authority
-from labs.certificates.phones import OFFICE, TLS_PORT, Caller, CheckingPhone, add_accounts
-from labs.certificates.steps import PBX, await_shown, listed, refusal
+from labs.certificates.phones import OFFICE, TLS_PORT, Caller, CheckingPhone
+from labs.certificates.steps import PBX, await_shown, listed, renew
 from labs.harness import GATEWAY, Cluster, Host, Lab, wait
 from labs.harness.countries import write_countries
 from labs.harness.office import Office
 from labs.harness.providers import HOOK, ROUTER, FailoverApi
 from labs.harness.switch import add_address, ip
+from labs.harness.systems import add_accounts
 
 PUBLIC = "203.0.113.7"
 ABROAD = "192.0.2.80"
@@ -49,7 +50,7 @@ def add_server_behind_forwards(cluster: Cluster) -> None:
         return cluster.host.inside("pbx", "sh", "-c", script).strip() == "inactive"
 
     wait("Asterisk knows its forwards", knows_its_forwards, pause=1)
-    add_accounts(cluster, "asterisk")
+    add_accounts(cluster.host, "pbx", "asterisk")
 
 
 def restore(cluster: Cluster, new: Host) -> None:
@@ -107,15 +108,13 @@ def test_the_phone_rings_after_a_renewal_a_drain_and_the_loss_of_the_cluster(
         phone.await_ring(caller)
 
     with subtests.test("the phone rings after a renewal, and other countries stay blocked"):
-        former = listed(cluster, PBX)["serial"]
-        cluster.palisade(f"certificate renew {PBX}")
-        assert listed(cluster, PBX)["serial"] != former
+        renew(cluster)
         assert is_closed_abroad()
         check_phone(cluster)
 
     with subtests.test("a host is not drained while the hook fails, and the phone rings once it is drained and off"):
         provider.is_locked = True
-        output = refusal(cluster, "host drain h1 --deadline 1m")
+        output = cluster.host.refusal("host drain h1 --deadline 1m")
         provider.is_locked = False
         assert "is not drained" in output
         assert PUBLIC in output

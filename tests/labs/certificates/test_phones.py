@@ -3,11 +3,11 @@
 import pytest
 
 from labs.certificates.authority import Authority
-from labs.certificates.phones import OFFICE, TLS_PORT, Caller, CheckingPhone, add_accounts
-from labs.certificates.steps import PBX, await_shown, listed
+from labs.certificates.phones import OFFICE, TLS_PORT, Caller, CheckingPhone
+from labs.certificates.steps import PBX, await_shown, listed, renew
 from labs.harness import TIMEOUT, Cluster, Lab, wait
 from labs.harness.office import Office
-from labs.harness.softphones import ECHOES
+from labs.harness.systems import add_system
 
 TEMPLATES = [pytest.param(name, marks=pytest.mark.needs(templates=[name])) for name in ("asterisk", "kamailio")]
 
@@ -18,19 +18,13 @@ def connections(office: Office) -> set[str]:
     return {line.split()[2] for line in listing.splitlines()}
 
 
-def would_fail_over(cluster: Cluster) -> bool:
-    return any("pbx" in host["fail_over"] for host in cluster.host.read("/readiness")["hosts"])
-
-
 @pytest.mark.minutes(5)
 @pytest.mark.parametrize("template", TEMPLATES)
 def test_phones_accept_the_certificate_through_a_renewal_and_a_failover(
     lab: Lab, cluster: Cluster, authority: Authority, subtests: pytest.Subtests, template: str
 ):
-    address = cluster.add_server("pbx", f"--template {template} --memory 512M --grace 5", is_watched=False)
+    address = add_system(cluster, "pbx", template)
     authority.point(PBX, address)
-    add_accounts(cluster, template)
-    lab.watch("pbx", address)
     office = lab.enter_context(Office(OFFICE))
     phone = CheckingPhone(lab, office, authority.root)
 
@@ -45,28 +39,22 @@ def test_phones_accept_the_certificate_through_a_renewal_and_a_failover(
     cluster.palisade("replication pause default_copies  # The failover must start from a copy from before the renewal.")
     cluster.settle()
 
-    with subtests.test("a call over TLS goes on through a renewal, and no phone loses its connection"):
-        start = caller.log.stat().st_size
-        caller.order("dial", f"sip:600@{caller.domain()}")
-        caller.await_consent("INVITE", start)
-        former = listed(cluster, PBX)["serial"]
+    with subtests.test("a call and both connections outlast a renewal"), caller.calling_echo():
         connected = connections(office)
         assert len(connected) == 2
 
-        cluster.palisade(f"certificate renew {PBX}")
+        renew(cluster)
         await_shown(cluster, authority, PBX, address, TLS_PORT)
 
-        received = caller.echoes()
-        wait("the echo goes on", lambda: received + ECHOES < caller.echoes(), pause=1)
-        assert listed(cluster, PBX)["serial"] != former
+        caller.await_echoes()
         assert connections(office) == connected
-        caller.order("hangup")
-        caller.await_consent("BYE", start)
+
+    with subtests.test("Linphone still rings on its connection, and accepts the new certificate"):
         phone.await_ring(caller)
         assert phone.registers()
 
     with subtests.test("after a failover to an older copy, the server shows the newest one, and the phone rings"):
-        wait("pbx would fail over", lambda: would_fail_over(cluster), pause=1)
+        cluster.host.standby_of("pbx")
         orders = authority.orders
         cluster.host.inside("pbx", "touch", "/after-the-renewal")
 

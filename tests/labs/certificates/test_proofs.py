@@ -5,9 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from labs.certificates.authority import Authority, Refusal, install_dns_hook
-from labs.certificates.steps import KEY, PBX, SMALL, add_small_server, listed, secure_console
+from labs.certificates.steps import PBX, SMALL, add_small_server, listed, secure_console
 from labs.harness import Cluster, run, wait
 
+KEY = "/etc/palisade/tls/key.pem"
 WEB_SERVER = r"""mkdir -p /srv /etc/palisade
 echo page >/srv/index.html
 httpd -h /srv
@@ -87,9 +88,7 @@ def test_a_clone_has_another_key(cluster: Cluster, authority: Authority):
 
 
 @pytest.mark.minutes(1)
-def test_a_host_proves_the_name_of_a_server_behind_it_although_a_neighbour_has_port_80(
-    cluster: Cluster, authority: Authority
-):
+def test_a_host_proves_a_name_behind_it_although_a_neighbour_has_port_80(cluster: Cluster, authority: Authority):
     public = cluster.named("h2").address
     cluster.palisade("network add INSIDE 10.1.0.0/24 --nat")
     cluster.palisade(f"server add behind --network INSIDE --host h2 {SMALL}")

@@ -22,6 +22,7 @@ class Office(contextlib.ExitStack):
     def __init__(self, address: str, gateway: str | None = None) -> None:
         """`address` is the public one. Without a gateway the office reaches only what is on the switch."""
         super().__init__()
+        self.address = address
         self.router = self.enter_context(Namespace())
         self.room = self.enter_context(Namespace())
         port = f"office{address.rpartition('.')[2]}"
@@ -41,7 +42,3 @@ class Office(contextlib.ExitStack):
         timeouts = [f"net.netfilter.nf_conntrack_udp_{name}={KEEPS_PORTS}" for name in ("timeout", "timeout_stream")]
         self.router.run("sysctl", "net.ipv4.ip_forward=1", *timeouts)
         self.room.ip(f"address add {PHONES}/24 dev eth0", "link set eth0 up", "route add default via 192.168.1.1")
-
-    def enter(self) -> list[str]:
-        """The command prefix that runs a program among the phones."""
-        return self.room.enter()

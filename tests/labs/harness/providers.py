@@ -228,11 +228,8 @@ class FailoverRequest(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
-        status, answer = self.server.switch(
-            self.path.removeprefix("/failover/"),
-            form.get("active_server_ip", ""),
-            self.headers.get("Authorization", ""),
-        )
+        address = self.path.removeprefix("/failover/")
+        status, answer = self.server.switch(address, form.get("active_server_ip", ""), self.headers["Authorization"])
         self.send_response(status)
         self.end_headers()
         self.wfile.write(json.dumps(answer, indent=1).encode())

@@ -11,7 +11,9 @@ import shutil
 import socket
 import subprocess
 import wave
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Self
 
 from labs.harness import sip
 from labs.harness.errors import Failure, SetupError
@@ -63,19 +65,23 @@ class Softphone:
         folder.mkdir()
         self.switch_on()
 
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
     def password(self) -> str:
         return sip.password_of(self.account)
 
+    def at_site(self) -> contextlib.AbstractContextManager[None]:
+        return inside(self.office.room.pid) if self.office else contextlib.nullcontext()
+
     def launch(self, *words: object) -> None:
-        command = [*(self.office.enter() if self.office else []), *WITHOUT_PRIVILEGES, self.program, *map(str, words)]
-        with open(self.log, "a") as log:
-            self.process = subprocess.Popen(
-                command,
-                stdin=subprocess.PIPE,
-                stdout=log,
-                stderr=log,
-                env={"HOME": str(self.folder), "PATH": os.environ["PATH"]},
-            )
+        command = [*WITHOUT_PRIVILEGES, self.program, *map(str, words)]
+        variables = {"HOME": str(self.folder), "PATH": os.environ["PATH"]}
+        with open(self.log, "a") as log, self.at_site():
+            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=variables)
 
     def switch_on(self) -> None:
         raise NotImplementedError
@@ -100,11 +106,9 @@ class Baresip(Softphone):
     flags: tuple[str, ...] = ()
 
     def domain(self) -> str:
-        return (
-            self.system
-            if self.transport == "udp"
-            else f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
-        )
+        if self.transport == "udp":
+            return self.system
+        return f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
 
     def switch_on(self) -> None:
         control = (self.address, 4444 + self.index)
@@ -117,9 +121,9 @@ class Baresip(Softphone):
             f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}"
         )
         self.launch("-4", *self.flags, "-f", self.folder)
-        with inside(self.office.room.pid) if self.office else contextlib.nullcontext():
+        self.received = ""
+        with self.at_site():
             self.events = socket.socket()
-            self.received = ""
         wait("the phone starts", lambda: self.events.connect_ex(control) == 0)
         self.events.setblocking(False)
 
@@ -189,20 +193,24 @@ class EchoingBaresip(Baresip):
             for end in range(2 * PACKET, len(sound), 2 * PACKET)
         )
 
-    def hear_echo(self) -> str:
-        """Calls 600, listens, and hangs up. Returns the answer to its INVITE."""
+    def await_echoes(self) -> None:
+        """Waits until `ECHOES` further packets have come back."""
+        earlier = self.echoes()
+        try:
+            wait(f"the echo of {self.domain()}", lambda: earlier + ECHOES <= self.echoes(), ECHO_WITHIN, pause=0.5)
+        except Failure as failure:
+            raise Failure(f"{failure}; {self.echoes() - earlier} of {ECHOES} packets came back") from None
+
+    @contextlib.contextmanager
+    def calling_echo(self) -> Iterator[str]:
+        """Calls 600, and hangs up after the block. Yields the answer to its INVITE."""
         for record in self.folder.glob("dump-*.wav"):
             record.unlink()
         start = self.log.stat().st_size
         self.order("dial", f"sip:600@{self.domain()}")
-        answer = self.await_consent("INVITE", start)
-        try:
-            wait(f"the echo of {self.domain()}", lambda: ECHOES <= self.echoes(), ECHO_WITHIN, pause=0.5)
-        except Failure as failure:
-            raise Failure(f"{failure}; {self.echoes()} of {ECHOES} packets came back") from None
+        yield self.await_consent("INVITE", start)
         self.order("hangup")
         self.await_consent("BYE", start)
-        return answer
 
 
 class Linphone(Softphone):
@@ -238,6 +246,5 @@ audio_rtp_port=-1
         self.launch("--config", self.folder / "linphonerc")
 
     def has_rung(self, caller: str) -> bool:
-        return bool(
-            re.search(f"LinphoneCallIncomingReceived\nFrom: .*sip:{caller}@", self.log.read_text(errors="replace"))
-        )
+        output = self.log.read_text(errors="replace")
+        return bool(re.search(f"LinphoneCallIncomingReceived\nFrom: .*sip:{caller}@", output))

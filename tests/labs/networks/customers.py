@@ -1,6 +1,5 @@
 """The offices of the customers, whose systems start on h1, move to h2, and lose that host."""
 
-import contextlib
 import re
 import time
 from collections.abc import Iterable
@@ -42,8 +41,7 @@ class Customers:
         self.systems = systems
         self.routed = sorted(routed)
         self.free_addresses = (f"{OUTSIDE}{number}" for number in range(1, 254))
-        # These three are by the names of the systems.
-        self.public_addresses: dict[str, str] = {}
+        # Both are by the names of the systems.
         self.offices: dict[str, Office] = {}
         self.phones: dict[str, EchoingBaresip] = {}
         for system in systems:
@@ -52,16 +50,13 @@ class Customers:
     def open_office(self, system: System) -> None:
         self.await_answer(system)
         self.lab.watch(system.name, system.address, system.port)
-        address = next(self.free_addresses)
-        self.public_addresses[system.name] = address
-        self.offices[system.name] = self.lab.enter_context(Office(address, ROUTER))
+        self.offices[system.name] = self.lab.enter_context(Office(next(self.free_addresses), ROUTER))
         self.phones[system.name] = self.lab.enter_context(self.new_phone(system, "udp"))
 
-    def new_phone(self, system: System, transport: str) -> contextlib.closing[EchoingBaresip]:
+    def new_phone(self, system: System, transport: str) -> EchoingBaresip:
         folder = self.lab.folder / f"phone-{system.name}-{transport}-{time.strftime('%H%M%S')}"
         index = 0 if transport == "udp" else 1
-        phone = EchoingBaresip(folder, self.offices[system.name], f"{system.address}:{system.port}", index, transport)
-        return contextlib.closing(phone)
+        return EchoingBaresip(folder, self.offices[system.name], f"{system.address}:{system.port}", index, transport)
 
     def new_client(self, system: System) -> Client:
         return Client(next(self.free_addresses), system)
@@ -79,13 +74,14 @@ class Customers:
         return [line.rings[0] - since for line in lines]
 
     def check_echo(self, system: System, phone: EchoingBaresip) -> None:
-        answer = phone.hear_echo()
+        with phone.calling_echo() as answer:
+            phone.await_echoes()
         assert set(re.findall(r"c=IN IP4 (\S+)", answer)) == {system.address}
         if system.audio:
             assert int(answer.partition("m=audio ")[2].split()[0]) in system.audio
 
     def check_listing(self, system: System) -> None:
-        office = self.public_addresses[system.name]
+        office = self.offices[system.name].address
 
         def listed() -> list[Row]:
             phones = self.cluster.host.read("/phones")["items"]
@@ -142,10 +138,7 @@ class Customers:
                 self.check_listing(system)
 
     def check_forwards(self, moment: str, system: System) -> None:
-        with (
-            self.subtests.test(f"{moment}: a phone on TCP hears its echo from {system.name}"),
-            self.new_phone(system, "tcp") as phone,
-        ):
+        with self.subtests.test(f"{moment}: {system.name} echoes over TCP"), self.new_phone(system, "tcp") as phone:
             self.check_echo(system, phone)
         for size in LARGE_REQUESTS:
             with self.subtests.test(f"{moment}: {system.name} answers a request of {size} bytes"):
@@ -180,25 +173,17 @@ class Customers:
             phone.restart()
         self.check_ways("after the move")
 
-    def fail_over(self) -> float:
-        """Returns the seconds from the death of h2 until the last phone has rung."""
-        first = self.cluster.named("h1")
-
-        def would_fail_over() -> bool:
-            return any(set(host["fail_over"]) == set(self.phones) for host in first.read("/readiness")["hosts"])
-
-        # The times of different networks are compared, so none has an election.
-        self.cluster.lead(first)
+    def fail_over(self) -> None:
+        # Without an election, the printed times of different networks can be compared.
+        self.cluster.lead(self.cluster.host)
         self.cluster.copy_routinely()
-        wait("`readiness` says that all would fail over", would_fail_over, pause=1)
+        for system in self.systems:
+            self.cluster.host.standby_of(system.name)
         with self.lab.probe.allowing_silence(seconds=FAILS_OVER_WITHIN):
             died = time.monotonic()
             self.cluster.named("h2").power_off()
             delays = self.ring(self.systems, died, FAILS_OVER_WITHIN)
             self.lab.probe.await_answer()
         for system, delay in zip(self.systems, delays, strict=True):
-            print(
-                f"{system.name} rang from {self.cluster.host_of(system.name).name} {delay:.1f} s after the death of h2"
-            )
+            print(f"{system.name} rang from {self.cluster.host_of(system.name).name} {delay:.1f} s after h2 died")
         self.check("after the failover")
-        return max(delays)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from labs.harness import Cluster, sip, wait
 from labs.harness.switch import add_address
+from labs.harness.systems import add_accounts
 
 # The customer who has each template.
 CUSTOMERS = {"asterisk": "acme", "kamailio": "birch"}
@@ -34,14 +35,7 @@ def add_system(cluster: Cluster, template: str, network: str) -> System:
     name = f"{customer}-{template}"
     cluster.palisade(f"customer add {customer}")
     cluster.palisade(f"server add {name} --template {template} --customer {customer} --network {network} --host h1")
-
-    def has_booted() -> bool:
-        return cluster.host.inside(name, "sh", "-c", f"systemctl is-active {template} || true").strip() == "active"
-
-    wait(f"{name} has booted", has_booted, pause=1)
-    accounts = "".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110))
-    script = f"cat >/etc/{template}/accounts && systemctl reload {template}"
-    cluster.host.inside(name, "sh", "-c", script, stdin=accounts)
+    add_accounts(cluster.host, name, template)
     return System(name, customer, cluster.host.server(name)["address"])
 
 

@@ -1,7 +1,5 @@
 """Systems with addresses of their own: on a switch, announced by BGP, or routed by a provider's API."""
 
-from collections.abc import Iterator
-
 import pytest
 
 from labs.harness import Host, Lab, wait
@@ -11,31 +9,20 @@ from labs.networks.systems import AFTER_START, CUSTOMERS, add_system
 
 pytestmark = [pytest.mark.minutes(12), pytest.mark.needs(templates=list(CUSTOMERS))]
 
-# The seconds that a failover may take longer with BGP than on one switch. It is printed, and fails no test.
-GOAL = 5
 SINGLE_ADDRESSES = {"asterisk": "203.0.113.7", "kamailio": "203.0.113.77"}
 
 
-@pytest.fixture(scope="module")
-def failovers() -> Iterator[dict[str, float]]:
-    """The seconds until the last phone has rung, for each kind of network."""
-    seconds: dict[str, float] = {}
-    yield seconds
-    if {"switch", "bgp"} <= seconds.keys():
-        print(f"BGP beside one switch: {seconds['bgp'] - seconds['switch']:+.1f} s (goal: at most +{GOAL} s)")
-
-
-def test_phones_follow_their_systems_on_one_switch(lab: Lab, subtests: pytest.Subtests, failovers: dict[str, float]):
+def test_phones_follow_their_systems_on_one_switch(lab: Lab, subtests: pytest.Subtests):
     cluster = start_cluster(lab, Host)
     customers = Customers(cluster, subtests, [add_system(cluster, template, "LAN") for template in CUSTOMERS])
 
     customers.check("on h1")
     customers.move()
-    failovers["switch"] = customers.fail_over()
+    customers.fail_over()
 
 
 @pytest.mark.needs(packages=["bird2"])
-def test_phones_follow_their_systems_with_bgp(lab: Lab, subtests: pytest.Subtests, failovers: dict[str, float]):
+def test_phones_follow_their_systems_with_bgp(lab: Lab, subtests: pytest.Subtests):
     cluster = start_cluster(lab)
     start_bgp(cluster)
     cluster.palisade("network add PUB 203.0.113.0/29 --routed")
@@ -44,7 +31,7 @@ def test_phones_follow_their_systems_with_bgp(lab: Lab, subtests: pytest.Subtest
 
     customers.check("on h1")
     customers.move()
-    failovers["bgp"] = customers.fail_over()
+    customers.fail_over()
 
 
 def test_phones_follow_their_systems_through_a_providers_api(lab: Lab, subtests: pytest.Subtests):
@@ -81,11 +68,10 @@ def move_while_the_provider_refuses(customers: Customers, api: FailoverApi, subt
         with subtests.test("while the provider refuses, the hook is repeated, and the server is shown as unreachable"):
             wait("four refusals, `hook_failed` and the alert", has_reported, AFTER_START, pause=0.5)
         api.is_locked = False
-        customers.await_answer(system)
-        cluster.lab.probe.await_answer(system.name)
+        cluster.lab.probe.await_answer(system.name, seconds=AFTER_START)
 
     with subtests.test("once the provider consents, the address follows and the alert ends"):
         assert api.routes[system.address] == cluster.named("h3").address
-        wait("the alert ends", lambda: "address-unreachable" not in cluster.host.open_alerts(), pause=1)
+        cluster.host.await_end_of_alert("address-unreachable")
     # Its registration may have lapsed meanwhile.
     customers.phones[system.name].restart()

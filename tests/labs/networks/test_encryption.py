@@ -47,10 +47,8 @@ def test_without_wireguard_a_tunnel_goes_on_and_a_new_one_is_refused(request: py
         wait("an alert says what the tunnel needs", lambda: REMEDY in exposure(cluster), pause=1)
         assert tunnel_states(cluster) == {"exposed"}
 
-    refused = cluster.host.attempt("network add OTHER 10.2.0.0/24")
-    assert refused.returncode
-    assert REMEDY in refused.stdout + refused.stderr
+    assert REMEDY in cluster.host.refusal("network add OTHER 10.2.0.0/24")
 
     cluster.palisade("network tunnels --encrypt never")
     cluster.palisade("network add OTHER 10.2.0.0/24")
-    wait("the alert ends", lambda: not exposure(cluster), pause=1)
+    cluster.host.await_end_of_alert("tunnel-exposed")

@@ -28,11 +28,10 @@ def bound_to_host(cluster: Cluster) -> set[str]:
 def test_forwards_at_a_hosts_address_follow_a_move(lab: Lab, subtests: pytest.Subtests):
     cluster = start_cluster(lab)
     system, neighbour = add_systems_behind(cluster, cluster.host.address)
+    forwards = cluster.palisade(f"server forward list {system.name}")
     for ports in TAKEN_PORTS:
-        with subtests.test(f"a forward of {ports} is refused"):
-            before = cluster.palisade(f"server forward list {system.name}")
-            cluster.host.attempt(f"server forward add {system.name} {ports} --at {system.address}")
-            assert cluster.palisade(f"server forward list {system.name}") == before
+        cluster.host.refusal(f"server forward add {system.name} {ports} --at {system.address}")
+    assert cluster.palisade(f"server forward list {system.name}") == forwards
     customers = Customers(cluster, subtests, [system, neighbour])
 
     customers.check("on h1")
@@ -40,14 +39,11 @@ def test_forwards_at_a_hosts_address_follow_a_move(lab: Lab, subtests: pytest.Su
     with subtests.test("`readiness` says that the forwards end with their host"):
         assert bound_to_host(cluster) == {system.name, neighbour.name}
 
-    with (
-        subtests.test("a removed forward is closed, and the neighbour's stays"),
-        customers.new_client(system) as client,
-    ):
-        lab.probe.forget(system.name)
-        cluster.palisade(f"server forward remove {system.name} udp 5060")
+    lab.probe.forget(system.name)
+    cluster.palisade(f"server forward remove {system.name} udp 5060")
+    with customers.new_client(system) as client:
         wait("ten requests without an answer", lambda: not any(client.is_answered() for _ in range(10)), SOON, pause=1)
-        customers.await_answer(neighbour)
+    customers.await_answer(neighbour)
 
 
 def test_forwards_at_a_routed_address_follow_a_move_and_a_failover(lab: Lab, subtests: pytest.Subtests):

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import pytest
 
-from labs.harness import Cluster, Host, Lab, run, wait
+from labs.harness import Cluster, Host, Lab, run
 from labs.harness.providers import (
     ROUTER,
     ROUTER6,
@@ -195,9 +195,9 @@ def test_an_alert_lasts_while_the_router_drops_the_packets_of_tunnels(cluster: C
 
     cluster.lab.switch.drop(f"udp dport {TUNNEL_PORT}")
     try:
-        wait("`tunnel-down` opens", lambda: "tunnel-down" in host.open_alerts(), 90, pause=1)
+        host.await_alert("tunnel-down", seconds=90)
     finally:
         cluster.lab.switch.mend()
 
-    wait("`tunnel-down` ends", lambda: "tunnel-down" not in host.open_alerts(), pause=1)
+    host.await_end_of_alert("tunnel-down")
     check_way(endpoints["inside1"], endpoints["inside2"])
