@@ -15,7 +15,7 @@ DEADLINE = "3m"
 
 
 @pytest.mark.minutes(5)
-def test_calls_go_on_while_palisade_is_stopped_on_each_host_in_turn(lab: Lab):
+def test_calls_go_on_while_palisade_is_stopped_on_each_host_in_turn(lab: Lab) -> None:
     cluster = lab.cluster(pool="16G")
     address = add_system(cluster, "pbx")
     with Redialler(0, address, length=2, pause=0.5) as short:
@@ -62,7 +62,6 @@ def drain_in_turn(cluster: Cluster, callers: list[Redialler], rounds: int) -> Ro
     answered = []
     for caller in callers:
         caller.await_answer(ended)
-    for caller in callers:
         caller.stop()
         answered += [call for call in caller.calls_after(began) if call.answered]
     cut = [call for call in answered if call.is_cut]
@@ -71,7 +70,7 @@ def drain_in_turn(cluster: Cluster, callers: list[Redialler], rounds: int) -> Ro
 
 
 @pytest.mark.minutes(4)
-def test_a_drain_and_its_undrain_move_each_server_between_its_calls(lab: Lab):
+def test_a_drain_and_its_undrain_move_each_server_between_its_calls(lab: Lab) -> None:
     cluster = lab.cluster(pool="16G")
     callers = add_called_systems(cluster, [REFERENCE] * 3)
     # A server that moves is stopped on one host and started on another.

@@ -13,10 +13,11 @@ from datetime import UTC, datetime
 import pytest
 
 from labs.failover.queries import copies, forecast, would_fail_over
-from labs.harness import TIMEOUT, Cluster, Host, Lab, mail, sip, wait
+from labs.harness import TIMEOUT, Cluster, Host, Lab, mail, wait
 from labs.harness.dialler import Dialler, Line
 from labs.harness.office import Office
 from labs.harness.softphones import Baresip
+from labs.harness.systems import add_accounts
 
 TEMPLATE = "asterisk"
 RINGS_WITHIN = 120
@@ -41,9 +42,7 @@ def add_customer(cluster: Cluster, number: int) -> Line:
     address = cluster.host.server(name)["address"]
     cluster.addresses[name] = address
     lab.watch(name, address)
-    accounts = "".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110))
-    script = f"cat >/etc/{TEMPLATE}/accounts && systemctl reload {TEMPLATE}"
-    cluster.host.inside(name, "sh", "-c", script, stdin=accounts)
+    add_accounts(cluster.host, name, TEMPLATE)
     office = lab.enter_context(Office(f"10.77.0.{240 + number}"))
     phone = lab.enter_context(Baresip(lab.folder / f"phone-{name}", office, address))
     return Line(f"10.77.0.{210 + number}", address, phone.account)

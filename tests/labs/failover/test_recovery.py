@@ -66,5 +66,5 @@ def test_each_of_two_hosts_goes_on_alone_when_the_other_dies(lab: Lab) -> None:
         assert voicemails_in(first, former) == before_death
         first.palisade(f"server stop {former} --grace 0")
         first.once_ready(f"server remove {former} --yes")
-        wait("that alert ends", lambda: not alerts(first, "left-behind"), pause=1)
+        first.await_end_of_alert("left-behind")
         watcher.judge()
