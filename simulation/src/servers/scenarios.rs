@@ -776,8 +776,18 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> CheckResult 
 }
 
 fn a_standby_renews_a_lease_and_keeps_its_promise(fixture: &mut Fixture) -> CheckResult {
-    fixture.inject(HOME, Disruption::CutFromLog, 90);
+    // The steps of a takeover can outlast what is left of the usual lease. A standby that forgets
+    // its promise would then do no harm.
+    let lease_seconds = 30;
+    fixture.plain.site.lease_seconds.insert(HOME, lease_seconds);
+    fixture.until(|plain| {
+        let leases = plain.state().inventory().leases_of(HOME);
+        leases.policy.seconds == lease_seconds
+    })?;
+    fixture.inject(HOME, Disruption::CutFromLog, 100);
     fixture.expect_to_stay(40)?;
-    fixture.take_over(STANDBY)?;
-    fixture.expect_after(20, Some(STANDBY))
+    let is_accepted = fixture.take_over(STANDBY)?;
+    expect(is_accepted, "the takeover is accepted")?;
+    fixture.expect_to_stay(20)?;
+    fixture.expect_after(25, Some(STANDBY))
 }
