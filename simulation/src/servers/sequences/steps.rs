@@ -267,6 +267,14 @@ pub fn draw(seed: u64) -> Vec<Step> {
     if has_agents(seed) {
         steps.insert(0, step("start_agents"));
     }
+    // Standbys judge a frozen host by SIP only if its servers fail over by themselves, and if the
+    // cluster was whole until then. Drawn steps seldom leave it so.
+    if (460..500).contains(&group) {
+        steps.extend(["set_defaults", "freeze_host"].map(|kind| Step {
+            pause: None,
+            ..step(kind)
+        }));
+    }
     if is_shared {
         if let Some(step) = steps.iter_mut().find(|step| step.kind == "create") {
             step.kind = "create_machine";
