@@ -20,27 +20,13 @@ from pathlib import Path
 import pytest
 
 from labs.cluster.client import Client
-from labs.harness import TIMEOUT, Host, Lab, run, wait
+from labs.harness import TIMEOUT, Host, Lab, wait
+from labs.harness.split_host import SplitHost
 
 CLIENTS = 8
 # After this many refusals in a row, a client takes the host to be out of space.
 REFUSALS = 40
 FIRST_ADDRESS = ipaddress.IPv4Address("20.0.0.1")
-
-
-class SmallDiskHost(Host):
-    def boot(self) -> None:
-        super().boot()
-        # Log files, spare files and the reserve grow to 64 MiB each, and each round needs a few more of them.
-        run("mkfs.ext4", "-q", "-m", 0, self.folder / "disk", "1G")
-        super().data().mkdir(exist_ok=True)
-        self.run("mount", "--options", "loop", self.folder / "disk", super().data())
-        (self.data() / "lost+found").rmdir()
-        self.data().chmod(0o700)
-
-    def data(self) -> Path:
-        """The data directory as this process reaches it: only the host has the mount."""
-        return Path(f"/proc/{self.init}/root{super().data()}")
 
 
 class Load:
@@ -81,10 +67,10 @@ def filled(folder: Path) -> Iterator[None]:
     is_over = threading.Event()
 
     def fill() -> None:
-        with open(os.open(folder, os.O_TMPFILE | os.O_WRONLY), "wb", buffering=0) as filler:
+        with open(os.open(folder, os.O_TMPFILE | os.O_WRONLY), "wb") as filler:
             while not is_over.is_set():
                 try:
-                    filler.write(bytes(1 << 20))
+                    os.posix_fallocate(filler.fileno(), filler.seek(0, os.SEEK_END), 1 << 20)
                 except OSError:
                     is_over.wait(0.2)
 
@@ -104,7 +90,7 @@ def blocked_in_log(host: Host) -> set[str]:
 
 @pytest.mark.minutes(1)
 def test_a_full_disk_loses_no_acknowledged_event(lab: Lab):
-    cluster = lab.cluster(hosts=1, kind=SmallDiskHost)
+    cluster = lab.cluster(hosts=1, kind=SplitHost)
     cluster.add_server("pbx")
     host = cluster.host
     load = Load(host)
