@@ -47,7 +47,7 @@ def uplink(path: CallPath) -> Iterator[None]:
 def uplink_without_failover(path: CallPath) -> Iterator[None]:
     path.palisade(f"server set {SERVER} --failover manual  # The server would leave the break behind.")
     yield from uplink(path)
-    wait("the alert about the uplink ends", lambda: "uplink-down" not in path.look().kinds, pause=1)
+    path.other.await_end_of_alert("uplink-down")
     path.palisade(f"server set {SERVER} --failover default")
 
 

@@ -5,7 +5,6 @@ three baresip ── office's line ── uplink ── bridge ── port ─�
 The phones call outside numbers all the time, and each call needs the guest's database and its disk.
 """
 
-import contextlib
 import time
 from dataclasses import dataclass
 
@@ -175,7 +174,7 @@ class CallPath:
         add_address(OFFICE)
         for index in range(PHONES):
             phone = Caller(self.lab.folder / f"phone-{index}", OFFICE, self.address, index, self.calls)
-            self.phones.append(self.lab.enter_context(contextlib.closing(phone)))
+            self.phones.append(self.lab.enter_context(phone))
             # The phones take turns.
             time.sleep(CALLS_EVERY / PHONES)
         wait("the phones' calls work", lambda: self.has_worked(began, WORKS_FOR), 60)

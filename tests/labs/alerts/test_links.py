@@ -18,6 +18,8 @@ OFF_NETWORK = ("server-off-network", "server-failed")
 BLOCKED = ("phones-blocked",)
 REPAIRED = "Palisade has repaired it"
 SPARED = "known phones are spared"
+UPLINK = Link(breaks.uplink, ("uplink-down",))
+HUNG_DISK = Link(breaks.hosts_disk, ("host-stalled",))
 LINKS = [
     # The office is first: phones that have come and gone before raise no alert.
     Link(breaks.office_line, ("phones-gone",)),
@@ -57,37 +59,28 @@ def prepare_failover(path: CallPath, fence: str) -> None:
     path.other = next(host for host in reversed(path.cluster.hosts) if host is not path.host)
 
 
-@pytest.mark.parametrize("link", LINKS, ids=lambda link: link.name)
+@pytest.mark.parametrize("link", LINKS, ids=lambda link: link.broken.__name__)
 def test_a_broken_link_is_blamed_on_its_side(path: CallPath, link: Link):
-    trial = Trial(path, link)
-    with trial.broken():
+    with Trial(path, link).broken() as trial:
         trial.await_alert()
 
 
-@pytest.mark.parametrize("link", LISTS, ids=lambda link: link.name)
+@pytest.mark.parametrize("link", LISTS, ids=lambda link: link.broken.__name__)
 def test_a_list_is_blamed_or_spares_the_phones(path: CallPath, link: Link):
-    trial = Trial(path, link)
-    with trial.broken():
+    with Trial(path, link).broken() as trial:
         trial.await_alert()
 
 
 def test_a_host_whose_disk_hangs_is_reported_and_costs_no_call(path: CallPath):
     prepare_failover(path, "gateway")
-    trial = Trial(path, Link(breaks.hosts_disk, ("host-stalled",)))
-    with trial.broken():
+    with Trial(path, HUNG_DISK).broken() as trial:
         trial.await_harmless_alert()
 
 
 @pytest.mark.parametrize(
-    ("link", "fence"),
-    [
-        pytest.param(Link(breaks.uplink, ("uplink-down",)), "gateway", id="uplink"),
-        pytest.param(Link(breaks.hosts_disk, ("host-stalled",)), "majority", id="hosts_disk"),
-    ],
+    ("link", "fence"), [(UPLINK, "gateway"), (HUNG_DISK, "majority")], ids=["uplink", "hosts_disk"]
 )
 def test_calls_work_again_after_a_failover(path: CallPath, link: Link, fence: str):
     prepare_failover(path, fence)
-    mac = path.look().server["mac"]
-    trial = Trial(path, link)
-    with path.lab.probe.allowing_silence(SERVER, seconds=LIMIT), trial.broken():
-        trial.await_failover(mac)
+    with path.lab.probe.allowing_silence(SERVER, seconds=LIMIT), Trial(path, link).broken() as trial:
+        trial.await_failover()

@@ -5,6 +5,7 @@ import json
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from typing import Self
 
 from labs.alerts.call_path import SERVER, SIDE_OF, WORKS_FOR, CallPath, View
 from labs.alerts.callers import GIVES_UP
@@ -33,10 +34,6 @@ class Link:
     # Whether the break also keeps the server from answering the phone outside.
     silences: bool = False
 
-    @property
-    def name(self) -> str:
-        return self.broken.__name__
-
 
 def beside(seconds: float, goal: int) -> str:
     return f"{seconds:.0f} s" + (f" (over the goal of {goal} s)" if goal < seconds else "")
@@ -63,8 +60,7 @@ class Trial:
         self.wrong_sides: dict[str, list[float]] = {}
         # Alerts that an earlier link has left open belong to that link.
         self.stale = path.look().kinds
-        # The seconds until the right alert, with its kind, and until the server was not shown as fine.
-        self.alerted = 0.0
+        # The kind of the right alert, once it has come, and the seconds until the server was not shown as fine.
         self.alert = ""
         self.shown = 0.0
         # Reports that all is well, with their times. They are faults only once a later call fails, since Palisade may
@@ -72,23 +68,22 @@ class Trial:
         self.claims: dict[str, float] = {}
 
     @contextlib.contextmanager
-    def broken(self) -> Iterator[None]:
+    def broken(self) -> Iterator[Self]:
         """Breaks the link for the block. Then it repairs it, waits until all is well, and fails if it saw a fault."""
         probe = self.path.lab.probe
         with contextlib.ExitStack() as ending:
             ending.callback(self.report)
             if self.link.silences:
                 ending.enter_context(probe.allowing_silence(SERVER))
-            self.began = time.monotonic()
             steps = self.link.broken(self.path)
             next(steps)
             try:
-                yield
+                yield self
             finally:
                 next(steps, None)
             self.await_recovery()
             probe.await_answer(SERVER)
-        assert not self.faults
+        assert not self.faults, self.faults
 
     def seconds(self) -> float:
         return time.monotonic() - self.began
@@ -116,11 +111,11 @@ class Trial:
             time.sleep(1)
 
     def has_alert(self, view: View) -> bool:
-        """Whether the right alert is open. Notes when it came."""
+        """Whether the right alert is open. Prints when it came."""
         named = view.kinds.intersection(self.link.kinds)
         if named and not self.alert:
             self.alert = min(named)
-            self.alerted = self.seconds()
+            print(f"{self.alert} after {beside(self.seconds(), ALERT_GOAL)}; phones: {self.last_outcome()}")
         return bool(named)
 
     def judge_while_calls_fail(self, view: View) -> None:
@@ -146,14 +141,13 @@ class Trial:
             if not any(call.works for call in calls):
                 self.judge_while_calls_fail(view)
                 if calls and self.has_alert(view) and not view.is_fine and self.link.lasts <= self.seconds():
-                    print(f"{self.alert} after {beside(self.alerted, ALERT_GOAL)}; phones: {self.last_outcome()}")
                     print(f"not fine after {self.shown:.0f} s, then {view}")
                     return
             elif not self.link.if_calls_work:
                 self.fault("a call works in spite of the break")
             elif self.path.has_worked(in_force, WORKS_FOR) and view.is_well:
                 gap = max((call.ended - self.began for call in self.path.failures_since(self.began)), default=0)
-                print(f"calls fail for {gap:.0f} s: {self.link.if_calls_work}; alert: {self.alert or 'none'}")
+                print(f"calls fail for {gap:.0f} s: {self.link.if_calls_work}")
                 return
         if self.path.has_worked(in_force, WORKS_FOR):
             self.fault("calls work, but the server is not shown as fine, or an alert is open")
@@ -173,11 +167,10 @@ class Trial:
             assert view.server["host"]["name"] == self.path.host.name, "it has left, although phones reached it"
             self.has_alert(view)
             if self.alert and self.link.lasts <= self.seconds():
-                print(f"{self.alert} after {beside(self.alerted, ALERT_GOAL)}; phones: {self.last_outcome()}")
                 return
         self.fault(f"no alert {' or '.join(self.link.kinds)}")
 
-    def await_failover(self, mac: str) -> None:
+    def await_failover(self) -> None:
         """A call must be answered after the switch has seen the server at another host."""
         path = self.path
         heir = None
@@ -186,7 +179,7 @@ class Trial:
         for view in self.views():
             kinds |= view.kinds
             if not heir:
-                port = port_of(mac)
+                port = port_of(view.server["mac"])
                 if not port or port == path.host.name:
                     continue
                 # The guest sends its first frame seconds before Asterisk answers.

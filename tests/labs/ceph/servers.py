@@ -23,6 +23,16 @@ def tasks(host: Host, kind: str) -> list[Row]:
     return [task for task in host.read("/vps-tasks")["items"] if task["kind"] == kind]
 
 
+def await_alert_about_ceph(host: Host, state: str) -> None:
+    """Waits for the alert that Ceph is `full`, or `stalled`."""
+
+    def is_reported() -> bool:
+        alerts = [row for row in host.read("/alerts")["items"] if row["kind"] == "ceph-down" and not row["ended_at"]]
+        return any(("is full" in str(alert)) == (state == "full") for alert in alerts)
+
+    wait(f"an alert says that Ceph is {state}", is_reported, pause=1)
+
+
 class Server:
     def __init__(self, cluster: Cluster, name: str) -> None:
         self.cluster = cluster

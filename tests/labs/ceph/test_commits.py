@@ -66,7 +66,6 @@ def test_the_time_of_a_commit(cluster: Cluster, ceph: Ceph):
         }
     )
     print(f"medians of {COMMITS} commits, at a load of {os.getloadavg()[0]:.1f}:")
+    shared = medians["the shared pool"]
     for place, median in medians.items():
-        print(
-            f"{median:6.2f} ms in {place}; the shared pool takes {medians['the shared pool'] / median:.2f} times that"
-        )
+        print(f"{median:6.2f} ms in {place}; the shared pool takes {shared / median:.2f} times that")

@@ -52,7 +52,7 @@ def customer(lab: Lab, cluster: Cluster, number: int) -> Iterator[Dialler]:
     lab.watch("pbx", address)
     with (
         Office(f"10.77.0.{240 + number % 10}") as office,
-        contextlib.closing(Baresip(lab.folder / f"phone-{number}", office, address)) as phone,
+        Baresip(lab.folder / f"phone-{number}", office, address) as phone,
         Dialler([Line("10.77.0.210", address, phone.account)]) as dialler,
     ):
         assert not dialler.silent(dialler.lines, time.monotonic(), TIMEOUT)

@@ -37,12 +37,6 @@ echo added >mark
 """
 
 
-def refusal(host: Host, line: str) -> str:
-    done = host.attempt(line)
-    assert done.returncode, f"`palisade {line}` has succeeded"
-    return done.stdout + done.stderr
-
-
 def findings_of_doctor(host: Host) -> str:
     rows = map(json.loads, host.attempt("doctor --format jsonl").stdout.splitlines())
     return "\n".join(row["detail"] for row in rows if "ceph" in row.values())
@@ -53,9 +47,9 @@ def set_up(host: Host, ceph: Ceph, subtests: pytest.Subtests) -> None:
         line = ceph.init_line.replace("--name shared", "--name other")
         wrong = ceph.host.folder / "wrong.keyring"
         ceph.host.run("ceph-authtool", "--create-keyring", wrong, "--gen-key", "--name", "client.palisade")
-        assert "cannot use the pool" in refusal(host, line.replace(str(ceph.keyring), str(wrong)))
-        assert "cannot use the pool nowhere" in refusal(host, line.replace(f"--path {POOL}", "--path nowhere"))
-        assert "already" in refusal(host, line)
+        assert "cannot use the pool" in host.refusal(line.replace(str(ceph.keyring), str(wrong)))
+        assert "cannot use the pool nowhere" in host.refusal(line.replace(f"--path {POOL}", "--path nowhere"))
+        assert "already" in host.refusal(line)
         assert {path.name for path in (host.engines / "pools").iterdir()} == {LOCAL, "shared"}
     with subtests.test("the doctor's commands mend what it finds"):
         for finding, remedy in REMEDIES.items():
@@ -177,7 +171,7 @@ def removal(cluster: Cluster, ceph: Ceph, pbx: Server, subtests: pytest.Subtests
         return bool(re.search("rbd_data|rbd_id|claims", ceph.run("rados", "--pool", POOL, "ls")))
 
     with subtests.test("a pool with a server stays"):
-        assert re.search("pbx|server", refusal(pbx.host(), "storage remove shared"))
+        assert re.search("pbx|server", pbx.host().refusal("storage remove shared"))
     with subtests.test("deleted servers leave nothing in Ceph"):
         for server in cluster.host.servers():
             once_settled(cluster, f"server remove {server['name']} --yes --purge")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labs.ceph.servers import Server, add_container, once_settled
+from labs.ceph.servers import Server, add_container, await_alert_about_ceph, once_settled
 from labs.harness import TIMEOUT, Cluster, Lab, wait
 from labs.harness.ceph import POOL, Ceph, CephClient
 from labs.harness.cluster import ADD_NETWORK
@@ -19,13 +19,13 @@ def test_a_full_ceph_lets_servers_go(cluster: Cluster, ceph: Ceph):
     pbx.write_40_mib()
 
     with ceph.full():
-        wait("an alert says so", lambda: "is full" in str(cluster.host.read("/alerts")["items"]), pause=1)
+        await_alert_about_ceph(cluster.host, "full")
         writing.begin_write()
         once_settled(cluster, "server remove writing")
         once_settled(cluster, "server remove deleted --purge")
         wait("their images go", lambda: ceph.images() == {pbx.image}, pause=1)
 
-    wait("the alert ends", lambda: "ceph-down" not in cluster.host.open_alerts(), pause=1)
+    cluster.host.await_end_of_alert("ceph-down")
     pbx.write("afterwards")
 
 

@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from labs.ceph.fences import await_fencing, write_late
-from labs.ceph.servers import LOCAL, Server, add_registrar, once_settled, tasks
-from labs.harness import TIMEOUT, Cluster, Host, Lab, Row, wait
+from labs.ceph.servers import LOCAL, Server, add_registrar, await_alert_about_ceph, once_settled, tasks
+from labs.harness import TIMEOUT, Cluster, Host, Lab, wait
 from labs.harness.ceph import POOL, Ceph, running, send
 from labs.harness.processes import family
 
@@ -29,24 +29,13 @@ def pbx(cluster: Cluster, ceph: Ceph) -> Server:
     return server
 
 
-def open_alerts(host: Host) -> list[Row]:
-    return [alert for alert in host.read("/alerts")["items"] if not alert["ended_at"]]
-
-
-def is_reported(host: Host, state: str) -> bool:
-    of_ceph = [alert for alert in open_alerts(host) if alert["kind"] == "ceph-down"]
-    return any(("is full" in str(alert)) == (state == "full") for alert in of_ceph)
-
-
 def blamed(host: Host, state: str) -> set[str]:
     """The kinds of the open alerts, apart from those that are to be expected."""
-    kinds = set()
-    for alert in open_alerts(host):
+    alerts = [alert for alert in host.read("/alerts")["items"] if not alert["ended_at"]]
+    if state == "full":
         # A full pool is nearly full too, once a host has measured it again.
-        is_about_space = alert["kind"] == "pool-nearly-full" and "the pool shared " in alert["text"]
-        if not (state == "full" and is_about_space):
-            kinds.add(alert["kind"])
-    return kinds - {"backups-lacking"}
+        alerts = [row for row in alerts if row["kind"] != "pool-nearly-full" or "the pool shared " not in row["text"]]
+    return {alert["kind"] for alert in alerts} - {"backups-lacking"}
 
 
 def serve_local_server(lab: Lab, cluster: Cluster, state: str) -> None:
@@ -70,7 +59,7 @@ def endure(lab: Lab, pbx: Server, state: str, fault: contextlib.AbstractContextM
     # The server stands still as soon as it needs its disk.
     with lab.probe.allowing_silence("pbx"), ThreadPoolExecutor() as threads:
         with fault:
-            wait(f"an alert says that Ceph is {state}", lambda: is_reported(host, state), pause=1)
+            await_alert_about_ceph(host, state)
             writing = threads.submit(host.run, *write)
             serve_local_server(lab, pbx.cluster, state)
             time.sleep(max(end - time.monotonic(), 0))
@@ -79,7 +68,7 @@ def endure(lab: Lab, pbx: Server, state: str, fault: contextlib.AbstractContextM
         writing.result()
         lab.probe.await_answer("pbx")
 
-    wait("the alert ends", lambda: "ceph-down" not in host.open_alerts(), pause=1)
+    host.await_end_of_alert("ceph-down")
     pbx.write(state)
     once_settled(pbx.cluster, f"server snapshot pbx {state}")
     assert tasks(host, "takeover") == []
@@ -132,7 +121,7 @@ def test_a_server_outlives_its_client_and_leaves_a_host_that_alone_has_lost_ceph
             f"ip saddr {ceph.host.address} ip daddr {host.address}",
         )
         pbx.begin_write()
-        wait("an alert says so", lambda: "ceph-down" in host.open_alerts(), pause=1)
+        host.await_alert("ceph-down")
         host.palisade("server takeover pbx --no-wait")
         await_fencing(host)
         write_late(ceph, host, pbx)

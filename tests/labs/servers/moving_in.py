@@ -29,8 +29,8 @@ class Move:
         self.host = lab.cluster(hosts=1, pool="12G").host
         self.old = OldMachine(lab, archive, recordings, recording_bytes)
         self.log = lab.folder / "import.log"
-        phone = Baresip(lab.folder / "phone", lab.enter_context(Office("10.77.0.240")), ADDRESS)
-        lab.callback(phone.close)
+        office = lab.enter_context(Office("10.77.0.240"))
+        phone = lab.enter_context(Baresip(lab.folder / "phone", office, ADDRESS))
         self.line = Line("10.77.0.210", ADDRESS, phone.account)
         self.dialler = lab.enter_context(Dialler([self.line]))
         self.ring()

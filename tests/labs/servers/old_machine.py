@@ -139,7 +139,7 @@ def succeeds(*words: str) -> bool:
 
 
 class OldMachine:
-    def __init__(self, lab: Lab, archive: Path, recordings: int, recording_bytes: int = 100_000) -> None:
+    def __init__(self, lab: Lab, archive: Path, recordings: int, recording_bytes: int) -> None:
         self.lab = lab
         self.folder = lab.folder / "old"
         self.root = self.folder / "root"

@@ -1,5 +1,6 @@
 """The switch from an old machine to its server is interrupted at each step and in each way. One machine must serve."""
 
+import itertools
 import os
 import signal
 import time
@@ -18,18 +19,10 @@ pytestmark = pytest.mark.minutes(1.5)
 # How long one machine must go on serving alone. An old machine that returns needs less.
 STEADY_SECONDS = 12
 SIGNALS = {"ctrl-c": signal.SIGINT, "kill": signal.SIGKILL}
-# Once the old machine has left the network, it has no connection to lose.
 CUTS = [
-    ("stopping", "ctrl-c"),
-    ("stopping", "kill"),
-    ("stopping", "lost-connection"),
-    ("last-pass", "ctrl-c"),
-    ("last-pass", "kill"),
-    ("last-pass", "lost-connection"),
-    ("leaving", "ctrl-c"),
-    ("leaving", "kill"),
-    ("trial", "ctrl-c"),
-    ("trial", "kill"),
+    *itertools.product(["stopping", "last-pass"], [*SIGNALS, "lost-connection"]),
+    # Once the old machine has left the network, it has no connection to lose.
+    *itertools.product(["leaving", "trial"], SIGNALS),
 ]
 
 
