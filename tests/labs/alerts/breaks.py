@@ -22,6 +22,7 @@ for pass in 1 2 3; do
     done
 done 2>/dev/null
 """
+REMOVE_NEW_ADDRESSES = "ip -4 monitor address | while read -r _; do ip -4 address flush dev eth0; done"
 GUESTS_FIREWALL = (
     "add table inet guest; add chain inet guest input { type filter hook input priority 0; }; "
     "add rule inet guest input iifname eth0 udp dport 5060 drop"
@@ -72,10 +73,22 @@ def nic(path: CallPath) -> Iterator[None]:
     path.inside(f"ip link set eth0 up && ip route replace default via {GATEWAY}")
 
 
+def restore_address(path: CallPath) -> None:
+    path.inside(f"ip address replace {path.address}/24 dev eth0 && ip route replace default via {GATEWAY}")
+
+
 def address(path: CallPath) -> Iterator[None]:
     path.inside(f"ip address delete {path.address}/24 dev eth0")
     yield
-    path.inside(f"ip address replace {path.address}/24 dev eth0 && ip route replace default via {GATEWAY}")
+    restore_address(path)
+
+
+def address_after_each_repair(path: CallPath) -> Iterator[None]:
+    path.inside(f"systemd-run --unit=remover sh -c '{REMOVE_NEW_ADDRESSES}'")
+    path.inside(f"ip address delete {path.address}/24 dev eth0")
+    yield
+    path.inside("systemctl stop remover")
+    restore_address(path)
 
 
 def firewall(path: CallPath) -> Iterator[None]:

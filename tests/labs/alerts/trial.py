@@ -115,7 +115,7 @@ class Trial:
         named = view.kinds.intersection(self.link.kinds)
         if named and not self.alert:
             self.alert = min(named)
-            print(f"{self.alert} after {beside(self.seconds(), ALERT_GOAL)}; phones: {self.last_outcome()}")
+            print(f"{self.alert} after {beside(self.seconds(), ALERT_GOAL)}")
         return bool(named)
 
     def judge_while_calls_fail(self, view: View) -> None:
@@ -141,7 +141,7 @@ class Trial:
             if not any(call.works for call in calls):
                 self.judge_while_calls_fail(view)
                 if calls and self.has_alert(view) and not view.is_fine and self.link.lasts <= self.seconds():
-                    print(f"not fine after {self.shown:.0f} s, then {view}")
+                    print(f"not fine after {self.shown:.0f} s, then {view}; phones: {self.last_outcome()}")
                     return
             elif not self.link.if_calls_work:
                 self.fault("a call works in spite of the break")
