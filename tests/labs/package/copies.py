@@ -68,8 +68,7 @@ class Copies:
         def all_have_run() -> bool:
             return all(has_further_run(job, runs) for job, runs in self.runs().items())
 
-        # The jobs take turns, and the first copy of each is full.
-        wait(f"a run of each of {list(self.jobs)}", all_have_run, len(self.jobs) * PATIENCE, pause=1)
+        wait(f"a run of each of {list(self.jobs)}", all_have_run, PATIENCE, pause=1)
 
     def judge(self, stage: str, has_restarted: bool = False) -> None:
         """Judges the copies that have ended since the last verdict."""

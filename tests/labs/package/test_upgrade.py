@@ -222,7 +222,8 @@ def restart_the_engines(installation: Installation, host: DebianHost, server: st
     """The new service must take over a server that the old one has started."""
     before = first_process(host, server)
     host.sh("systemctl restart palisade-engines")
-    host.await_output(f"palisade server set {server} --cpus 1.5", f"changed {server}\n")
+    set_limit = f"palisade server set {server} --cpus 1.5"
+    wait("the limit is accepted", lambda: host.says(set_limit) == f"changed {server}\n")
     assert cpu_limit(host, server) == 150_000
     assert first_process(host, server) == before, "the server has been started again"
     installation.copies.judge("restart of the engine service", has_restarted=True)
