@@ -4,6 +4,9 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+/// How far a search near the start of a range looks first. This many times fill a few cache lines.
+const FIRST_STEP: usize = 64;
+
 /// Numbers with a common base, in as few bits as the largest difference needs.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Numbers {
@@ -88,6 +91,18 @@ impl Numbers {
         start
     }
 
+    /// Like [`Self::first_at_least`], for an index that is likely near the start of the range. A
+    /// bisection of the whole range would miss the processor's cache at most of its steps.
+    pub(super) fn next_at_least(&self, number: u64, within: Range<usize>) -> usize {
+        let Range { mut start, end } = within;
+        let mut step = FIRST_STEP;
+        while start + step < end && self.get(start + step) < number {
+            start += step;
+            step *= 2;
+        }
+        self.first_at_least(number, start..end.min(start + step))
+    }
+
     pub(super) fn bytes(&self) -> usize {
         size_of_val(self.words.as_slice())
     }
@@ -111,6 +126,20 @@ mod tests {
             let packed = Numbers::of(&numbers);
             let read: Vec<u64> = (0..numbers.len()).map(|index| packed.get(index)).collect();
             assert_eq!(read, numbers, "{} bits", packed.bits);
+        }
+    }
+
+    #[test]
+    fn both_searches_find_the_first_of_equal_numbers_at_any_distance() {
+        let numbers: Vec<u64> = (0..1_000).map(|index| index / 3 * 2).collect();
+        let packed = Numbers::of(&numbers);
+        for range in [0..0, 0..64, 0..65, 1..193, 7..1_000, 999..1_000] {
+            for wanted in 0..670 {
+                let smaller = numbers[range.clone()].partition_point(|number| *number < wanted);
+                let expected = range.start + smaller;
+                assert_eq!(packed.first_at_least(wanted, range.clone()), expected);
+                assert_eq!(packed.next_at_least(wanted, range.clone()), expected);
+            }
         }
     }
 }

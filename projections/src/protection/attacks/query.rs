@@ -285,7 +285,7 @@ impl AttackLog {
             let mut index = selected.range.start;
             while index < selected.range.end {
                 let at = times.get(index);
-                let next = times.first_at_least(
+                let next = times.next_at_least(
                     (at / width + 1).saturating_mul(width),
                     index + 1..selected.range.end,
                 );
