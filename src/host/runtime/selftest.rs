@@ -41,6 +41,7 @@ use projections::access::Caller;
 use projections::cluster::host_status::{Presence, ProtectionTest, TestedSystem};
 use projections::common::{Refusal, RefusalText};
 use projections::model::CommandBody;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use self::candidates::{Candidate, CandidateSources};
@@ -62,7 +63,7 @@ const MAX_DROP_DURATION: Duration = Duration::from_secs(20);
 const CAPTURE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check whether the capture has delivered the request.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// When a host tests itself after its start, and how often it retries while no other host can help.
+/// When a host tests itself after its start, and how soon it repeats a test without a verdict.
 const FIRST_TEST_DELAY: Duration = Duration::from_secs(5 * 60);
 /// How often a host tests itself.
 const TEST_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -112,6 +113,17 @@ impl SelfTest {
 
     /// Starts a test, unless one runs or no other host can help.
     pub(crate) fn start(self: &Arc<Self>) -> Result<ProtectionTest, Refusal> {
+        self.spawn()?;
+        Ok(self.current_report())
+    }
+
+    /// Runs a test to its end. An error says why the test has no verdict.
+    async fn run_to_end(self: &Arc<Self>) -> Result<(), String> {
+        let task = self.spawn().map_err(|refusal| refusal.detail)?;
+        task.await.map_err(|error| error.to_string())?
+    }
+
+    fn spawn(self: &Arc<Self>) -> Result<JoinHandle<Result<(), String>>, Refusal> {
         let testers = self.testers()?;
         {
             let mut report = self.report();
@@ -126,8 +138,7 @@ impl SelfTest {
                 ..ProtectionTest::default()
             };
         }
-        tokio::spawn(Arc::clone(self).run(testers));
-        Ok(self.current_report())
+        Ok(tokio::spawn(Arc::clone(self).run(testers)))
     }
 
     /// The state of the current test or of the last one.
@@ -209,14 +220,16 @@ impl SelfTest {
         Ok(testers)
     }
 
-    async fn run(self: Arc<Self>, testers: Vec<(HostId, SocketAddr)>) {
+    async fn run(self: Arc<Self>, testers: Vec<(HostId, SocketAddr)>) -> Result<(), String> {
         // This guard marks the report as ended even if the task panics.
         let _running_guard = RunningGuard(&self);
         if let Err(error) = self.test(testers).await {
             let error = format!("{error:#}");
             tracing::warn!(error, "the test of this host's protection failed");
-            self.report().failure = error;
+            self.report().failure.clone_from(&error);
+            return Err(error);
         }
+        Ok(())
     }
 
     async fn test(&self, testers: Vec<(HostId, SocketAddr)>) -> anyhow::Result<()> {
@@ -355,10 +368,10 @@ impl BackgroundTask for DailySelfTest {
         if !std::mem::replace(&mut self.is_due, true) {
             return BackgroundTaskOutcome::ok(Next::After(FIRST_TEST_DELAY));
         }
-        match self.selftest.start() {
-            Ok(_) => BackgroundTaskOutcome::ok(Next::After(TEST_INTERVAL)),
-            Err(Refusal { detail: reason, .. }) => {
-                tracing::debug!(reason, "this host does not test its protection now");
+        match self.selftest.run_to_end().await {
+            Ok(()) => BackgroundTaskOutcome::ok(Next::After(TEST_INTERVAL)),
+            Err(reason) => {
+                tracing::debug!(reason, "this host tests its protection again later");
                 BackgroundTaskOutcome::failed(Next::After(FIRST_TEST_DELAY), reason)
             }
         }
