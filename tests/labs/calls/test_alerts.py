@@ -19,8 +19,7 @@ def call_with_loss(system: System, callers: list[Phone], percent: int) -> None:
 
 
 def audio_alerts(system: System) -> list[str]:
-    alerts = [alert for alert in system.host.read("/alerts")["items"] if not alert["ended_at"]]
-    return [alert["kind"] for alert in alerts if alert["kind"].startswith("audio-")]
+    return [alert["kind"] for alert in system.host.alerts() if alert["kind"].startswith("audio-")]
 
 
 def bad_calls(system: System) -> dict[tuple[str | None, str], int]:

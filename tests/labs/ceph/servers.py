@@ -27,8 +27,7 @@ def await_alert_about_ceph(host: Host, state: str) -> None:
     """Waits for the alert that Ceph is `full`, or `stalled`."""
 
     def is_reported() -> bool:
-        alerts = [row for row in host.read("/alerts")["items"] if row["kind"] == "ceph-down" and not row["ended_at"]]
-        return any(("is full" in str(alert)) == (state == "full") for alert in alerts)
+        return any(("is full" in str(alert)) == (state == "full") for alert in host.alerts("ceph-down"))
 
     wait(f"an alert says that Ceph is {state}", is_reported, pause=1)
 

@@ -16,7 +16,7 @@ def test_another_host_inherits_the_images_of_a_removed_one(
     host, _, dead = cluster.hosts
 
     def points_of_taken(kind: str) -> list[str]:
-        return [point["id"] for point in host.read("/vps/taken/points")["items"] if point["kind"] == kind]
+        return [point["id"] for point in host.points("taken") if point["kind"] == kind]
 
     moved = add_container(cluster, "moved", BY_HAND, dead)
     moved.write("older")

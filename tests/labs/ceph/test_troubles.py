@@ -31,7 +31,7 @@ def pbx(cluster: Cluster, ceph: Ceph) -> Server:
 
 def blamed(host: Host, state: str) -> set[str]:
     """The kinds of the open alerts, apart from those that are to be expected."""
-    alerts = [alert for alert in host.read("/alerts")["items"] if not alert["ended_at"]]
+    alerts = host.alerts()
     if state == "full":
         # A full pool is nearly full too, once a host has measured it again.
         alerts = [row for row in alerts if row["kind"] != "pool-nearly-full" or "the pool shared " not in row["text"]]

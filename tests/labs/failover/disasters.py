@@ -8,10 +8,10 @@ import subprocess
 import time
 from datetime import UTC, datetime
 
-from labs.failover.queries import alerts, holders_of_copies, remedies
 from labs.harness import LEASE, Host, Lab, run, wait
 from labs.harness.cluster import ADD_NETWORK
 from labs.harness.exchange import Customer, Exchange, voicemails_in
+from labs.harness.host import remedies
 from labs.harness.paths import REFERENCE_GUEST
 from labs.harness.probe import answering
 
@@ -64,7 +64,7 @@ class Story:
 
         self.h1.once_ready("network set LAN --fence majority  # The chapter also speaks of servers with a lease.")
         self.h1.once_ready("server set bolt-pbx --copy-every off  # Three chapters speak of servers without a copy.")
-        wait("bolt-pbx has no copy", lambda: not holders_of_copies(self.h1, "bolt-pbx"))
+        wait("bolt-pbx has no copy", lambda: not self.h1.holders_of_copies("bolt-pbx"))
         self.h1.standby_of("acme-pbx")
         self.h1.await_fence("acme-pbx", "majority")
         self.ring(self.acme, self.bolt)
@@ -140,7 +140,7 @@ class Story:
         self.h2.palisade("server remove bolt-pbx --yes")
         self.h2.palisade("backup restore bolt-pbx")
         self.check_service(self.h2, self.acme, self.bolt)
-        wait("the defaults copy acme-pbx", lambda: self.h3.name in holders_of_copies(self.h2, "acme-pbx"), pause=1)
+        wait("the defaults copy acme-pbx", lambda: self.h3.name in self.h2.holders_of_copies("acme-pbx"), pause=1)
 
     def lose(self, host: Host) -> None:
         """Its servers may be silent until the chapter has brought them back."""
@@ -155,7 +155,7 @@ class Story:
         run(self.lab.program, "log", "stats", "--data", last.data())
         last.palisade("recover --force-new-cluster")
         last.start("serve")
-        stranded = wait("an alert names the servers of lost hosts", lambda: alerts(last, "server-stranded"), pause=1)
+        stranded = wait("an alert names the servers of lost hosts", lambda: last.alerts("server-stranded"), pause=1)
         for alert in sorted(stranded, key=lambda alert: "takeover" in alert["remedy"]):
             for line in remedies(alert):
                 last.once_ready(line)

@@ -38,8 +38,7 @@ def follow(company: Company, steps: str) -> None:
         kind = script.begin(step)
         if kind not in KINDS:
             raise SetupError(f"'{step}' is no step; choose among {', '.join(KINDS)}")
-        take, _ = KINDS[kind]
-        take(company)
+        KINDS[kind].take(company)
         print(f"{len(script.steps):3} {time.strftime('%T', time.gmtime())} {script.steps[-1]}", flush=True)
         company.check()
 
@@ -86,7 +85,7 @@ def test_the_phones_ring_all_through_a_drawn_month(lab: Lab, company: Company) -
     if "PALISADE_STEPS" in os.environ:
         follow(company, os.environ["PALISADE_STEPS"])
     else:
-        urn = [name for name, (_, weight) in KINDS.items() for _ in range(weight)]
+        urn = [name for name, kind in KINDS.items() for _ in range(kind.weight)]
         while len(company.script.steps) < lab.rounds(40, 40):
             try:
                 follow(company, lab.random.choice(urn))

@@ -12,7 +12,6 @@ from datetime import UTC, datetime
 
 import pytest
 
-from labs.failover.queries import copies, forecast, would_fail_over
 from labs.harness import TIMEOUT, Cluster, Host, Lab, mail, wait
 from labs.harness.dialler import Dialler, Line
 from labs.harness.office import Office
@@ -58,7 +57,7 @@ def await_round(cluster: Cluster) -> None:
     since = datetime.now(UTC)
 
     def is_copied(name: str) -> bool:
-        return any(datetime.fromisoformat(copy["taken_at"]) > since for copy in copies(cluster.host, name))
+        return any(datetime.fromisoformat(copy["taken_at"]) > since for copy in cluster.host.copies(name))
 
     wait("the defaults copy every server again", lambda: all(map(is_copied, cluster.addresses)), CYCLE + TIMEOUT, 2)
     print(f"the defaults have copied every server {(datetime.now(UTC) - since).seconds} s after the phones rang")
@@ -67,8 +66,8 @@ def await_round(cluster: Cluster) -> None:
 def standbys(cluster: Cluster, host: Host) -> dict[str, str | None]:
     """Where each server of a host would go, once every server of the cluster would fail over."""
     cluster.settle()
-    wait("every server would fail over", lambda: would_fail_over(cluster.host) == set(cluster.addresses), pause=1)
-    return {server: standby for server, (_, standby) in forecast(cluster.host, host).items()}
+    wait("every server would fail over", lambda: cluster.host.would_fail_over() == set(cluster.addresses), pause=1)
+    return {server: standby for server, (_, standby) in cluster.host.forecast(host).items()}
 
 
 def await_places(cluster: Cluster, targets: dict[str, str | None]) -> None:

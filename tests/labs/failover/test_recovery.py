@@ -6,9 +6,9 @@ import time
 import pytest
 
 from labs.failover.disasters import CHAPTERS, Story
-from labs.failover.queries import alerts, remedies
 from labs.harness import PROJECT, Lab, wait
 from labs.harness.exchange import Customer, Exchange, voicemails_in
+from labs.harness.host import remedies
 from labs.harness.paths import REFERENCE_GUEST
 from labs.harness.watcher import Watcher
 
@@ -53,7 +53,7 @@ def test_each_of_two_hosts_goes_on_alone_when_the_other_dies(lab: Lab) -> None:
         exchange.ring(acme)
 
         dead.power_on()
-        [alert] = wait("an alert names the data left behind", lambda: alerts(first, "left-behind"), pause=1)
+        [alert] = wait("an alert names the data left behind", lambda: first.alerts("left-behind"), pause=1)
         cluster.settle()
         exchange.ring(acme)
         watcher.judge()

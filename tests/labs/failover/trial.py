@@ -2,7 +2,6 @@
 
 import time
 
-from labs.failover.queries import copies
 from labs.harness import GATEWAY, LEASE, Cluster, Failure, Host, wait
 from labs.harness.cluster import ADD_NETWORK
 from labs.harness.probe import answering
@@ -82,7 +81,7 @@ class Trial:
         self.excused = self.watcher.unanswered()
 
     def target_of(self, server: str) -> Host:
-        newest = max(copies(self.source, server), key=lambda copy: copy["taken_at"])
+        newest = max(self.source.copies(server), key=lambda copy: copy["taken_at"])
         return self.cluster.named(newest["host"]["name"])
 
     def all_answer(self) -> bool:

@@ -30,6 +30,8 @@ from labs.harness.switch import GATEWAY, ip
 from labs.harness.waiting import TIMEOUT, wait
 
 Row = dict[str, Any]
+# What becomes of a server if its host dies, and the host to which it fails over.
+Fate = tuple[str, str | None]
 
 API_PORT = 8443
 ATTEMPTS = 5
@@ -47,6 +49,11 @@ EVIDENCE_PATHS = ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts", "/r
 def demand_reason(line: str) -> None:
     if not line.partition(" # ")[2].strip():
         raise SetupError(f"`{line}` leaves the defaults; add the reason, as in `{line}  # The server must wait.`")
+
+
+def remedies(alert: Row) -> list[str]:
+    """The commands that an alert names."""
+    return re.findall("`palisade ([^`]*)`", alert["remedy"])
 
 
 class Host:
@@ -315,8 +322,33 @@ class Host:
     def server(self, name: str) -> Row:
         return self.read(f"/vps/{name}?usage=false")
 
+    def points(self, server: str) -> list[Row]:
+        return self.read(f"/vps/{server}/points?per=200")["items"]
+
+    def copies(self, server: str) -> list[Row]:
+        return [point for point in self.points(server) if point["kind"] == "replica"]
+
+    def holders_of_copies(self, server: str) -> set[str]:
+        return {copy["host"]["name"] for copy in self.copies(server)}
+
+    def would_fail_over(self) -> set[str]:
+        return {server for row in self.read("/readiness")["hosts"] for server in row["fail_over"]}
+
+    def forecast(self, dying: "Host") -> dict[str, Fate]:
+        """What `readiness` predicts for each server of a host."""
+        [row] = [row for row in self.read("/readiness")["hosts"] if row["name"] == dying.name]
+        return {
+            server["name"]: (server["fate"], server["to"]["name"] if server["fate"] == "fails_over" else None)
+            for server in row["servers"]
+        }
+
+    def alerts(self, kind: str | None = None) -> list[Row]:
+        """The open alerts, or those of one kind."""
+        alerts = [alert for alert in self.read("/alerts")["items"] if not alert["ended_at"]]
+        return [alert for alert in alerts if kind in (None, alert["kind"])]
+
     def open_alerts(self) -> set[str]:
-        return {alert["kind"] for alert in self.read("/alerts")["items"] if not alert["ended_at"]}
+        return {alert["kind"] for alert in self.alerts()}
 
     def await_alert(self, kind: str, seconds: float = TIMEOUT) -> None:
         wait(f"`{kind}` opens", lambda: kind in self.open_alerts(), seconds, pause=1)

@@ -138,7 +138,9 @@ class Watcher:
     def __init__(self, hosts: list[Host], servers: list[Row], network: str = "switch") -> None:
         """`network` is the kind that the servers are on: "switch", "routed" or "spanning"."""
         self.links = [host.name for host in hosts]
-        numbers = wait("the network has a tunnel", lambda: tunnel_numbers(hosts)) if network == "spanning" else set()
+        numbers: set[int] = set()
+        if network == "spanning":
+            numbers = wait("the network has a tunnel", lambda: tunnel_numbers(hosts))
         self.requests: list[tuple[str, bytes]] = []
         for index, host in enumerate(hosts):
             for server in servers:

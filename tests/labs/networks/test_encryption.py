@@ -22,9 +22,7 @@ def has_wireguard() -> bool:
 
 def exposure(cluster: Cluster) -> str:
     """The text of the open alerts about clear text."""
-    alerts = cluster.host.read("/alerts")["items"]
-    exposed = [alert for alert in alerts if alert["kind"] == "tunnel-exposed" and not alert["ended_at"]]
-    return " ".join(f"{alert['text']}; {alert['remedy']}" for alert in exposed)
+    return " ".join(f"{alert['text']}; {alert['remedy']}" for alert in cluster.host.alerts("tunnel-exposed"))
 
 
 @pytest.mark.minutes(20)

@@ -8,10 +8,10 @@ from labs.failover.month.follower import Follower
 from labs.failover.month.ports import check_closed, close_ports
 from labs.failover.month.records import Outages, trace_moves
 from labs.failover.month.script import Script, only_if
-from labs.failover.queries import alerts, remedies
 from labs.harness import TIMEOUT, Failure, Host, Lab, wait
 from labs.harness.ceph import Ceph, CephClient
 from labs.harness.exchange import NOTICES_WITHIN, WAKES_WITHIN, Customer, Exchange, voicemails_in
+from labs.harness.host import remedies
 from labs.harness.paths import REFERENCE_GUEST
 
 # This customer fails over manually, and `retarget` gives it a job of its own. The others keep the defaults.
@@ -194,6 +194,6 @@ class Company:
         total = sum(len(customer.voicemails) for customer in self.customers)
         print(f"{len(missing)} of {total} voicemails are not in their servers")
         self.settle()
-        while left_behind := alerts(self.host, "left-behind"):
+        while left_behind := self.host.alerts("left-behind"):
             missing -= self.voicemails_in_point(remedies(left_behind[0])[0])
         assert not missing, "these voicemails are in no server, and in nothing that an alert has named"

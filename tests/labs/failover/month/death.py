@@ -4,9 +4,9 @@ import time
 
 from labs.failover.month.company import MANUAL, Company
 from labs.failover.month.script import only_if
-from labs.failover.queries import Fate, alerts, forecast, holders_of_copies, would_fail_over
 from labs.harness import Host, wait
 from labs.harness.exchange import Customer
+from labs.harness.host import Fate
 
 
 def kill_host(company: Company) -> None:
@@ -28,11 +28,11 @@ def kill_host(company: Company) -> None:
         company.host.inside(server, "sync", "--file-system", "/")
 
     survivor = next(host for host in company.hosts if host is not dead)
-    forecasts = [forecast(survivor, dead)]
+    forecasts = [survivor.forecast(dead)]
     with company.lab.probe.allowing_silence(*(resident.server for resident in residents)):
         dead.power_off()
         # A copy may have ended between the query and the host's death.
-        forecasts.append(forecast(survivor, dead))
+        forecasts.append(survivor.forecast(dead))
         company.settle()
 
     for resident in residents:
@@ -57,7 +57,7 @@ def await_protection(host: Host, server: str) -> None:
 
     def is_protected() -> bool:
         held = [gap for gap in host.read("/readiness")["gaps"] if gap["kind"] == "held"]
-        return server in would_fail_over(host) or any(server in gap["servers"] for gap in held)
+        return server in host.would_fail_over() or any(server in gap["servers"] for gap in held)
 
     wait(f"the defaults protect {server}", is_protected, pause=1)
 
@@ -66,7 +66,7 @@ def fate_of(company: Company, customer: Customer, dead: Host) -> Fate:
     host = company.host_of(customer)
     if host is not dead:
         return "fails_over", host.name
-    has_copy = company.is_shared(customer) or holders_of_copies(company.host, customer.server) - {dead.name}
+    has_copy = company.is_shared(customer) or company.host.holders_of_copies(customer.server) - {dead.name}
     return "needs_person" if has_copy else "no_copy", None
 
 
@@ -75,7 +75,7 @@ def is_held(company: Company, customer: Customer, dead: Host) -> bool:
 
     def is_reported() -> bool:
         failover = company.host.server(customer.server)["failover"] or {}
-        return failover.get("reason") == "repeated" and bool(alerts(company.host, "failover-held"))
+        return failover.get("reason") == "repeated" and bool(company.host.alerts("failover-held"))
 
     wait(f"{customer.server} fails over", lambda: company.host_of(customer) is not dead or is_reported(), pause=1)
     return company.host_of(customer) is dead

@@ -2,13 +2,14 @@
 
 import re
 import signal
+from collections.abc import Callable
+from typing import NamedTuple
 
 import pytest
 
 from labs.failover.month.company import MANUAL, Company
 from labs.failover.month.death import kill_host
 from labs.failover.month.script import only_if
-from labs.failover.queries import alerts, points
 from labs.harness import Failure, wait
 from labs.harness.exchange import Customer, voicemails_in
 
@@ -64,7 +65,7 @@ def roll_back(company: Company) -> None:
     had = voicemails_in(company.host, server)
     output = company.interrupt(customer, f"server rollback {server} {label} --yes")
     [kept] = set(re.findall(r"before-rollback-\d+", output))
-    [point] = [point["id"] for point in points(company.host, server) if point["keeper"] == kept]
+    [point] = [point["id"] for point in company.host.points(server) if point["keeper"] == kept]
     assert had <= company.voicemails_in_point(f"backup restore {point} --as {server}-old --isolated")
     customer.voicemails -= had - voicemails_in(company.host, server)
 
@@ -101,7 +102,7 @@ def copy(company: Company) -> None:
         return "Unregistered" in registrations or "Rejected" in registrations
 
     wait("the copy tries to register", has_tried, pause=1)
-    assert alerts(company.host, "trunks-off"), "no alert says that the copy's trunks are off"
+    assert company.host.alerts("trunks-off"), "no alert says that the copy's trunks are off"
 
 
 def silence(company: Company) -> None:
@@ -167,19 +168,24 @@ def fail_back(company: Company) -> None:
     wait("the site removes its servers", lambda: not site.servers() and not site.open_tasks(), pause=1)
 
 
-# Each kind of step, and how often it is drawn.
+class Kind(NamedTuple):
+    take: Callable[[Company], None]
+    # How often a month draws it, compared with the others.
+    weight: int
+
+
 KINDS = {
-    "run-jobs": (run_jobs, 2),
-    "move": (move, 2),
-    "drain": (drain, 2),
-    "retarget": (retarget, 1),
-    "roll-back": (roll_back, 4),
-    "copy": (copy, 2),
-    "silence": (silence, 3),
-    "update": (update, 2),
-    "restart-palisade": (restart_palisade, 1),
-    "kill-host": (kill_host, 4),
-    "bring-back": (bring_back, 6),
-    "lose-source": (lose_source, 2),
-    "fail-back": (fail_back, 5),
+    "run-jobs": Kind(run_jobs, weight=2),
+    "move": Kind(move, weight=2),
+    "drain": Kind(drain, weight=2),
+    "retarget": Kind(retarget, weight=1),
+    "roll-back": Kind(roll_back, weight=4),
+    "copy": Kind(copy, weight=2),
+    "silence": Kind(silence, weight=3),
+    "update": Kind(update, weight=2),
+    "restart-palisade": Kind(restart_palisade, weight=1),
+    "kill-host": Kind(kill_host, weight=4),
+    "bring-back": Kind(bring_back, weight=6),
+    "lose-source": Kind(lose_source, weight=2),
+    "fail-back": Kind(fail_back, weight=5),
 }
