@@ -11,8 +11,8 @@ from labs.calls.system import System
 from labs.harness import Failure, Row, sip, wait
 from labs.harness.carrier import BilledCall, Carrier
 from labs.harness.event_loop import EventLoop
-from labs.harness.exchange import self_signed
 from labs.harness.phone import Phone
+from labs.harness.tls import new_certificate
 
 # What the product promises: a thief's calls on the bill, and the seconds by which one outlasts the restriction.
 MOST_CALLS = 12
@@ -79,7 +79,7 @@ class Victim:
         self.random = Random(lab.random.random())
         self.ports = itertools.count(6000)
         pem = lab.folder / f"{system.customer}-carrier.pem"
-        pem.write_text(self_signed("carrier"))
+        pem.write_text(new_certificate("carrier"))
         self.carrier = lab.enter_context(Carrier(f"198.19.{system.index}.1", pem))
         system.reconfigure(SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
         if is_enforced:

@@ -12,6 +12,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from labs.harness import GATEWAY, Host, Lab, Row, SetupError, run, wait
 from labs.harness.namespaces import LIBC
+from labs.harness.tls import new_certificate
 
 PROXY = 14443
 PEBBLE = 14000
@@ -90,9 +91,8 @@ class Authority:
         self.lab.callback(run, "umount", "--lazy", "/etc/resolv.conf")
 
     def start_pebble(self, life: int, binds_accounts: bool) -> None:
-        names = ["-subj", "/CN=pebble", "-addext", f"subjectAltName=IP:{GATEWAY}"]
-        files = ["-keyout", self.key, "-out", self.certificate]
-        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *names, *files)
+        key = new_certificate("pebble", "-addext", f"subjectAltName=IP:{GATEWAY}", "-out", self.certificate)
+        self.key.write_text(key)
         settings = {
             "listenAddress": f"{GATEWAY}:{PEBBLE}",
             "managementListenAddress": f"{GATEWAY}:{MANAGEMENT}",

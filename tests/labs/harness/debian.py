@@ -41,18 +41,6 @@ def own_cgroups() -> list[Path]:
     return folders
 
 
-def certify(folder: Path, *names: str) -> Path:
-    """Returns a file with a key and a certificate for these names. Their authority is in ca.pem beside it."""
-    request = "openssl req -x509 -noenc -newkey ec -pkeyopt ec_paramgen_curve:P-256"
-    new = ["env", "--chdir", folder, *request.split()]
-    run(*new, "-subj", "/CN=authority", "-addext", "keyUsage=keyCertSign", "-keyout", "ca.key", "-out", "ca.pem")
-    issuer = ["-CA", "ca.pem", "-CAkey", "ca.key"]
-    alternatives = ",".join(f"DNS:{name}" for name in names)
-    extensions = ["-addext", f"subjectAltName={alternatives}", "-addext", "basicConstraints=CA:FALSE"]
-    run(*new, "-subj", f"/CN={names[0]}", *issuer, *extensions, "-keyout", "both.pem", "-out", "both.pem")
-    return folder / "both.pem"
-
-
 class DebianHost(Host):
     """Call `install_system` before the first `power_on`. Its services are systemd's business."""
 

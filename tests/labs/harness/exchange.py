@@ -15,8 +15,8 @@ from labs.harness.cluster import Cluster
 from labs.harness.errors import Failure
 from labs.harness.host import Host
 from labs.harness.office import Office
-from labs.harness.processes import run
 from labs.harness.softphones import Baresip, Linphone, Softphone
+from labs.harness.tls import new_certificate
 from labs.harness.waiting import wait
 
 VOICEMAILS = "/var/spool/asterisk/voicemail"
@@ -88,14 +88,9 @@ END
 """
 
 
-def self_signed(name: str) -> str:
-    """A new key and its certificate, in PEM."""
-    return run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-keyout", "-")
-
-
 def open_to_offices(host: Host, server: str) -> None:
     """Gives the reference guest TCP, TLS and the accounts up to 109. It still grants long registrations."""
-    host.inside(server, "sh", stdin=OPEN.format(key_and_certificate=self_signed(server)))
+    host.inside(server, "sh", stdin=OPEN.format(key_and_certificate=new_certificate(server)))
     host.inside(server, "systemctl", "restart", "asterisk")
 
 

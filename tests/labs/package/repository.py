@@ -9,7 +9,8 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labs.harness import GATEWAY, PROJECT, Lab, run
-from labs.harness.debian import DebianHost, certify
+from labs.harness.debian import DebianHost
+from labs.harness.tls import certify
 
 NAME = "apt.example.com"
 

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 import pytest
 
 from labs.harness import PROJECT, Lab, SetupError
-from labs.harness.exchange import self_signed
 from labs.harness.line import Line
 from labs.harness.phone import Phone
+from labs.harness.tls import new_certificate
 from labs.protection.asterisk import Asterisk
 from labs.protection.blocks import Blocks, scan
 from labs.protection.guesses import UNKNOWN_SOURCE_BUDGET
@@ -72,7 +72,7 @@ class Reader:
 
 
 def add_tls(asterisk: Asterisk) -> None:
-    asterisk.write("tls.pem", self_signed("pbx.example.net"))
+    asterisk.write("tls.pem", new_certificate("pbx.example.net"))
     files = {"cert_file": "/etc/asterisk/tls.pem", "priv_key_file": "/etc/asterisk/tls.pem"}
     asterisk.add_section("tls", type="transport", protocol="tls", bind="0.0.0.0:5061", method="tlsv1_2", **files)
 

@@ -10,7 +10,8 @@ import threading
 from pathlib import Path
 
 from labs.harness import PROJECT, TOOLS, Lab, Namespace, SetupError, inside, releases, run, wait
-from labs.harness.debian import DebianHost, certify
+from labs.harness.debian import DebianHost
+from labs.harness.tls import certify
 
 ADDRESS = "192.0.2.251"
 PASSWORD = "Tq4-of-the-test"
