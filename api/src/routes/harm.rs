@@ -281,18 +281,12 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     (!lost.is_empty()).then(|| format!("erase {}, for {whose}", lost.join(" and ")))
 }
 
-/// The harm of a failback to those of these servers that no recent takeover or drain has moved from
-/// their former host.
-pub(super) fn of_failback<'a>(
-    views: &ReadModels,
-    servers: impl Iterator<Item = &'a Server>,
-) -> Option<String> {
-    let placed = servers.filter(|server| views.compute.failover().was_moved_on_purpose(server));
-    let names = join_for_refusal(&Vec::from_iter(
-        placed.map(|server| server.profile.name.clone()),
-    ))?;
+/// The harm of a failback to servers that were moved on purpose.
+pub(super) fn of_failback(servers: &[&Server]) -> Option<String> {
+    let names = Vec::from_iter(servers.iter().map(|server| server.profile.name.clone()));
+    let names = join_for_refusal(&names)?;
     Some(format!(
-        "also move {names} back, although no recent takeover or drain has moved them away"
+        "move {names} back, although no recent takeover or drain has moved them away"
     ))
 }
 

@@ -554,6 +554,35 @@ async fn a_whole_host_is_taken_over_by_priority_and_failed_back() {
 }
 
 #[tokio::test]
+async fn a_failback_of_a_host_leaves_out_a_server_that_was_moved_on_purpose() {
+    let fixture = FailoverFixture::start().await;
+    let at_once = json!({ "to": "pbx-a", "when_idle": false });
+    fixture.post("vps/bare/move", at_once).await;
+    fixture.run_due_steps();
+    fixture.lose_host(60);
+    fixture.post("hosts/pbx-b/takeover", json!({})).await;
+    fixture.end_leases();
+    fixture
+        .host
+        .world
+        .submit_command(CommandBody::MarkHostActive { host: B });
+
+    let back = fixture.post("hosts/pbx-b/failback", json!({})).await;
+    assert_eq!(
+        column(&back["tasks"], "/vps/name"),
+        json!(["busy", "slow", "bank2"])
+    );
+    assert_eq!(column(&back["skipped"], "/name"), json!(["bare"]));
+    assert_eq!(column(&back["skipped"], "/code"), json!(["would_harm"]));
+
+    let confirmed = fixture
+        .post("hosts/pbx-b/failback?confirm=true", json!({}))
+        .await;
+    assert_eq!(confirmed["skipped"], json!([]));
+    assert_eq!(confirmed["tasks"].as_array().unwrap().len(), 4);
+}
+
+#[tokio::test]
 async fn a_token_for_one_customer_neither_sees_nor_moves_the_servers_of_another() {
     let fixture = FailoverFixture::start().await;
     let administrator = fixture.host.user("ad@a.net", "administrator", &[]).await;

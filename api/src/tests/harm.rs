@@ -244,7 +244,7 @@ async fn a_failback_of_a_host_names_the_servers_that_were_moved_on_purpose() {
     assert!(
         refused_harm(&fixture.host, "hosts/pbx-b/failback", json!({}))
             .await
-            .contains("also move bare back")
+            .contains("would move bare back")
     );
     let started = fixture
         .post("hosts/pbx-b/failback?confirm=true", json!({}))

@@ -123,7 +123,7 @@ pub struct SkippedServer {
     #[serde(rename = "vps")]
     pub server: String,
     pub name: String,
-    /// `switched_off`, or the code of the error that a request for this server alone would get.
+    /// `switched_off`, `would_harm`, or the error code of a request for this server alone.
     pub code: String,
     pub detail: String,
     /// `detail` without its advice for the command line; absent if it has none.

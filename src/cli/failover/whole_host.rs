@@ -93,9 +93,7 @@ pub(super) fn follow_tasks(
             escape_for_terminal(&server.detail)
         );
     }
-    let refused_servers = skipped
-        .iter()
-        .filter(|server| server.code != SkippedServer::SWITCHED_OFF);
+    let refused_servers = skipped.iter().filter(|server| !is_meant_to_stay(server));
     let mut failed =
         Vec::from_iter(refused_servers.map(|server| escape_for_terminal(&server.name)));
     if wait.no_wait {
@@ -120,6 +118,11 @@ pub(super) fn follow_tasks(
         );
     }
     Ok(failed)
+}
+
+/// Whether the server is switched off, or was put on its host on purpose.
+fn is_meant_to_stay(server: &SkippedServer) -> bool {
+    [SkippedServer::SWITCHED_OFF, ProblemCode::WouldHarm.as_str()].contains(&server.code.as_str())
 }
 
 fn is_not_back_yet(server: &SkippedServer) -> bool {

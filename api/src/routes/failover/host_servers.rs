@@ -186,31 +186,30 @@ async fn fail_back(
     let host = host_from_path(&call)?;
     let deadline = idle_deadline(call.optional_json(body).await?)?;
     check_failback(&call, host)?;
+    let is_confirmed = call.is_confirmed;
     let is_chosen = |server: &Server| is_former_host(server, host);
     start_for_each(call, is_chosen, |compute_view, server| {
         let is_on_its_way = |task: &&Task| {
             task.server() == Some(server.id)
                 && matches!(&task.work, TaskKind::Move { to } if to.host == host)
         };
-        let command = || {
-            ServerAction::Submit(Box::new(command_for(
-                server.id,
-                IdleWork::Move(Some(host)),
-                deadline,
-            )))
-        };
-        Ok(compute_view
-            .compute
-            .inventory()
-            .open_tasks()
-            .find(is_on_its_way)
-            .map_or_else(command, |task| ServerAction::Follow(task.id)))
+        let compute = compute_view.compute;
+        if let Some(task) = compute.inventory().open_tasks().find(is_on_its_way) {
+            return Ok(ServerAction::Follow(task.id));
+        }
+        // Among these is each server that has failed back from this host to its own.
+        if !is_confirmed && compute.failover().was_moved_on_purpose(server) {
+            let reason = "no recent takeover or drain has moved it away".to_owned();
+            return Err(ApiError::new(Code::WouldHarm, reason));
+        }
+        let command = command_for(server.id, IdleWork::Move(Some(host)), deadline);
+        Ok(ServerAction::Submit(Box::new(command)))
     })
     .await
 }
 
-/// Refuses a failback that would undo a manual move. A server that is already moving back does not
-/// count, so that a request can be repeated.
+/// Refuses a failback that could only undo manual moves. A server that is already moving back does
+/// not count as one, so that a request can be repeated.
 fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
@@ -222,11 +221,16 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
                 && task.changes_host()
         })
     };
-    let away = views.compute.inventory().servers().filter(|server| {
+    let away = Vec::from_iter(views.compute.inventory().servers().filter(|server| {
         is_former_host(server, host) && rights.has_access_to(&server.profile.customer)
-    });
-    let harm = harm::of_failback(&views, away.filter(|server| !is_on_its_way(server)));
-    harm::check(harm, call.is_confirmed)
+    }));
+    let goes_back = |server: &&Server| {
+        is_on_its_way(server) || !views.compute.failover().was_moved_on_purpose(server)
+    };
+    if away.iter().any(goes_back) {
+        return Ok(());
+    }
+    harm::check(harm::of_failback(&away), call.is_confirmed)
 }
 
 /// Starts a task for each chosen server that the caller may access, the highest priority first.
