@@ -73,7 +73,14 @@ impl Node {
                 return self.halt(reason, outputs);
             }
         }
-        self.behind.take_if(|behind| *behind <= self.applied);
+        // A fetched state may leave nothing to fold. Its members are reported only from here on.
+        let is_snapshot_done = self
+            .behind
+            .take_if(|behind| *behind <= self.applied)
+            .is_some();
+        #[cfg(bug = "stale_members_after_fetch")]
+        let is_snapshot_done =
+            is_snapshot_done && !log_format::planted::is_on("stale_members_after_fetch");
         if !changes.is_empty() {
             // One output for all entries: the firewall's thread is woken once.
             outputs.push(Output::Firewall {
@@ -81,7 +88,7 @@ impl Node {
                 upto: self.applied,
             });
         }
-        if from < self.applied {
+        if from < self.applied || is_snapshot_done {
             self.after_applying(outputs);
         }
     }
