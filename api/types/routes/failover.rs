@@ -81,7 +81,8 @@ routes! {
         .optional_body()
         .answers(202, "It has begun.");
 
-    /// Starts a move back for each server whose former host this is.
+    /// Starts a move back for each server that a recent takeover or drain has moved away from this
+    /// host. With `confirm`, it does so for each server whose former host this is.
     pub const FAIL_BACK_HOST: Route<NoQuery, JsonBody<PostWhenIdle>, HostTasksStarted> =
         Route::post("/hosts/{host}/failback")
         .may(Privilege::ServerTakeover)

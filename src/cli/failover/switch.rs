@@ -97,7 +97,7 @@ pub enum Command {
         /// The name of the virtual server
         #[arg(value_parser = parse_non_empty, required_unless_present = "all_of")]
         name: Option<String>,
-        /// Move back all servers that came from this host
+        /// Move back the servers that a takeover or a drain has moved away from this host; with `--confirm`, all that came from it
         #[arg(long, value_name = "HOST", value_parser = parse_non_empty, conflicts_with = "name")]
         all_of: Option<String>,
         #[command(flatten)]

@@ -10,7 +10,7 @@ use http::StatusCode;
 use log_format::event::{Privilege, Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
 use projections::common::quoted;
-use projections::inventory::{Server, Task};
+use projections::inventory::{Inventory, Server, Task};
 use projections::model::{CommandBody, ComputeCommand};
 use projections::tasks::{DEFAULT_DEADLINE_SECONDS, IdleWork};
 
@@ -189,12 +189,8 @@ async fn fail_back(
     let is_confirmed = call.is_confirmed;
     let is_chosen = |server: &Server| is_former_host(server, host);
     start_for_each(call, is_chosen, |compute_view, server| {
-        let is_on_its_way = |task: &&Task| {
-            task.server() == Some(server.id)
-                && matches!(&task.work, TaskKind::Move { to } if to.host == host)
-        };
         let compute = compute_view.compute;
-        if let Some(task) = compute.inventory().open_tasks().find(is_on_its_way) {
+        if let Some(task) = task_that_brings(compute.inventory(), server, host) {
             return Ok(ServerAction::Follow(task.id));
         }
         // Among these is each server that has failed back from this host to its own.
@@ -208,24 +204,31 @@ async fn fail_back(
     .await
 }
 
+/// The open move or takeover that brings a server to a host.
+fn task_that_brings<'a>(
+    inventory: &'a Inventory,
+    server: &Server,
+    host: HostId,
+) -> Option<&'a Task> {
+    inventory.open_tasks().find(|task| {
+        task.server() == Some(server.id)
+            && task.changes_host()
+            && task.work.target().is_some_and(|to| to.host == host)
+    })
+}
+
 /// Refuses a failback that could only undo manual moves. A server that is already moving back does
 /// not count as one, so that a request can be repeated.
 fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
-    let is_on_its_way = |server: &Server| {
-        let mut tasks = views.compute.inventory().open_tasks();
-        tasks.any(|task| {
-            task.server() == Some(server.id)
-                && task.work.target().is_some_and(|to| to.host == host)
-                && task.changes_host()
-        })
-    };
-    let away = Vec::from_iter(views.compute.inventory().servers().filter(|server| {
+    let inventory = views.compute.inventory();
+    let away = Vec::from_iter(inventory.servers().filter(|server| {
         is_former_host(server, host) && rights.has_access_to(&server.profile.customer)
     }));
     let goes_back = |server: &&Server| {
-        is_on_its_way(server) || !views.compute.failover().was_moved_on_purpose(server)
+        task_that_brings(inventory, server, host).is_some()
+            || !views.compute.failover().was_moved_on_purpose(server)
     };
     if away.iter().any(goes_back) {
         return Ok(());

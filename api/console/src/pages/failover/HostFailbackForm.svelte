@@ -1,4 +1,4 @@
-<!-- Moves all servers back whose former host this is. -->
+<!-- Moves the servers back that a takeover or a drain has moved away from a host. -->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
@@ -12,7 +12,7 @@
   import Warnings from './Warnings.svelte';
   import WholeHostForm from './WholeHostForm.svelte';
 
-  const { host, count, onclose }: { host: Server['host']; count: number; onclose: () => void } = $props();
+  const { host, onclose }: { host: Server['host']; onclose: () => void } = $props();
 
   const texts = words.failover;
   const sending = new Sending();
@@ -32,7 +32,7 @@
   {request}
   {onclose}
 >
-  <p>{texts.failBackHelp(count)}</p>
+  <p>{texts.failBackHelp}</p>
   <Loading resource={allServers} />
   <Warnings servers={(allServers.value ?? []).filter((server) => server.former_host?.id === host.id)} />
   <WhenIdle {sending} bind:deadline />

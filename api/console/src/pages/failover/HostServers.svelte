@@ -76,7 +76,7 @@
     </section>
   {/if}
   {#if openOffer === 'takeOverAll'}<HostTakeoverForm {host} {onclose} />
-  {:else if openOffer === 'failBackAll'}<HostFailbackForm {host} count={away} {onclose} />
+  {:else if openOffer === 'failBackAll'}<HostFailbackForm {host} {onclose} />
   {:else if openOffer !== null}<DrainForm {host} verb={openOffer} {onclose} />{/if}
 {/if}
 

@@ -77,8 +77,8 @@ export const failover: Words['failover'] = {
   failBack: 'Zurückschalten',
   failBackAll: 'Seine Server zurückschalten',
   failBackAllTo: (host) => `Die Server auf ${host} zurückschalten`,
-  failBackHelp: (n) =>
-    `${n === 1 ? 'Der Server, der zuvor hier war, zieht' : `Die ${count.format(n)} Server, die zuvor hier waren, ziehen`} zurück. Ein Server wird im Betrieb kopiert und stoppt für die letzten Änderungen. Nichts geht verloren.`,
+  failBackHelp:
+    'Die Server, die bei einer Übernahme oder Räumung von hier weggezogen sind, ziehen zurück. Ein Server wird im Betrieb kopiert und stoppt für die letzten Änderungen. Nichts geht verloren.',
   begun: (n) => `${many(n, 'Aufgabe hat', 'Aufgaben haben')} begonnen.`,
   skipped: (n) => `${many(n, 'Server wurde', 'Server wurden')} ausgelassen:`,
   close: 'Schließen',

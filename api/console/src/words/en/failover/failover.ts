@@ -75,8 +75,8 @@ export const failover = {
   failBack: 'Fail back',
   failBackAll: 'Fail its servers back',
   failBackAllTo: (host: string) => `Fail the servers back to ${host}`,
-  failBackHelp: (n: number) =>
-    `${n === 1 ? 'The server that was here before moves' : `The ${servers(n)} that were here before move`} back. A server is copied while it runs, and stops for the last changes. Nothing is lost.`,
+  failBackHelp:
+    'The servers that a takeover or a drain has moved away from here move back. A server is copied while it runs, and stops for the last changes. Nothing is lost.',
   begun: (n: number) => `${many(n, 'task has', 'tasks have')} started.`,
   skipped: (n: number) => `${many(n, 'server was', 'servers were')} skipped:`,
   close: 'Close',
