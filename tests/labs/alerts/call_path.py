@@ -187,8 +187,8 @@ class CallPath:
         self.host.inside(SERVER, "sh", stdin=script)
 
     def look(self) -> View:
-        alerts = self.other.read("/alerts")["items"]
-        return View(self.other.server(SERVER), [alert for alert in alerts if alert["kind"] in SIDE_OF])
+        alerts = [alert for alert in self.other.alerts() if alert["kind"] in SIDE_OF]
+        return View(self.other.server(SERVER), alerts)
 
     def calls_since(self, moment: float) -> list[Call]:
         if not all(phone.thread.is_alive() for phone in self.phones):

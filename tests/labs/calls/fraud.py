@@ -93,8 +93,8 @@ class Victim:
         return self.host.server(self.system.name)["trunks"] == "home"
 
     def alert(self) -> Row:
-        for alert in self.host.read("/alerts")["items"]:
-            if alert["kind"] == "toll-fraud" and alert["subject"]["name"] == self.system.name:
+        for alert in self.host.alerts("toll-fraud"):
+            if alert["subject"]["name"] == self.system.name:
                 return alert
         return {"text": ""}
 

@@ -56,6 +56,11 @@ def remedies(alert: Row) -> list[str]:
     return re.findall("`palisade ([^`]*)`", alert["remedy"])
 
 
+def fate_of(server: Row) -> Fate:
+    """From a server's row in `readiness`."""
+    return server["fate"], server["to"]["name"] if server["fate"] == "fails_over" else None
+
+
 class Host:
     """Only a test restarts its two services, `serve` and `engines`. The latter starts the `fence-agent`."""
 
@@ -337,10 +342,7 @@ class Host:
     def forecast(self, dying: "Host") -> dict[str, Fate]:
         """What `readiness` predicts for each server of a host."""
         [row] = [row for row in self.read("/readiness")["hosts"] if row["name"] == dying.name]
-        return {
-            server["name"]: (server["fate"], server["to"]["name"] if server["fate"] == "fails_over" else None)
-            for server in row["servers"]
-        }
+        return {server["name"]: fate_of(server) for server in row["servers"]}
 
     def alerts(self, kind: str | None = None) -> list[Row]:
         """The open alerts, or those of one kind."""
@@ -363,11 +365,10 @@ class Host:
         """The host to which a server would fail over, once `readiness` names one."""
 
         def standby() -> str | None:
-            for host in self.read("/readiness")["hosts"]:
-                for row in host["servers"]:
-                    if row["name"] == server and row["fate"] == "fails_over":
-                        return row["to"]["name"]
-            return None
+            rows = [row for host in self.read("/readiness")["hosts"] for row in host["servers"]]
+            fates = {row["name"]: fate_of(row) for row in rows}
+            _, target = fates.get(server, (None, None))
+            return target
 
         return wait(f"{server} would fail over", standby, pause=0.5)
 
