@@ -462,9 +462,16 @@ impl Host {
         }
     }
 
-    /// Replaces the kernel's rules by a whole plan.
+    /// Replaces the kernel's rules by a whole plan. An address that this unblocks also loses its
+    /// provisional block.
     pub(crate) fn converge(&mut self, plan: &FirewallPlan) {
+        let blocks = |plan: &FirewallPlan, source: &IpAddr| {
+            plan.blocked.contains_key(source) || plan.soft_blocked.contains_key(source)
+        };
         if let Some(process) = &mut self.process {
+            process
+                .provisional
+                .retain(|source| blocks(plan, source) || !blocks(&process.kernel, source));
             process.kernel.clone_from(plan);
         }
     }

@@ -123,15 +123,23 @@ impl ProvisionalBlocks {
         }
     }
 
-    /// Replaces the log's decisions about all addresses. Provisional blocks stay.
-    pub(crate) fn decide_all(&mut self, plan: &FirewallPlan) {
+    /// Replaces the log's decisions about all addresses. Provisional blocks stay, except for an
+    /// address whose block the log has ended early: a host that has fetched a state learns of an
+    /// unblock only from the whole plan.
+    pub(crate) fn decide_all(&mut self, plan: &FirewallPlan, now: Timestamp) {
         let soft = plan.soft_blocked.iter();
         let soft = soft.map(|(&address, &until)| (address, AddressPlan::SoftBlocked { until }));
         let hard = plan
             .blocked
             .iter()
             .map(|(&address, &until)| (address, AddressPlan::Blocked { until }));
-        self.decided = soft.chain(hard).collect();
+        let earlier = std::mem::replace(&mut self.decided, soft.chain(hard).collect());
+        for (address, decision) in earlier {
+            let would_still_last = covers(decision, Sanction::SoftBlock, now);
+            if would_still_last && !self.decided.contains_key(&address) {
+                self.addresses.remove(&address);
+            }
+        }
     }
 
     /// Ends the provisional block of an address. Returns whether there was one.
@@ -289,6 +297,28 @@ mod tests {
         assert_eq!((blocks.count(), blocks.lift_ports(ADDRESS)), (1, false));
         blocks.record_decision(ADDRESS, AddressPlan::Free);
         assert_eq!((blocks.count(), blocks.lift(ADDRESS)), (0, false));
+    }
+
+    #[test]
+    fn a_whole_plan_ends_a_block_only_if_the_log_has_unblocked_the_address() {
+        let until = NOW.after(MINUTE);
+        let blocking = FirewallPlan {
+            soft_blocked: [(ADDRESS, until)].into(),
+            ..FirewallPlan::default()
+        };
+        let empty = FirewallPlan::default();
+        for (case, first, second, now, left) in [
+            ("unblocked", &blocking, &empty, NOW, 0),
+            ("run out", &blocking, &empty, until, 1),
+            ("still blocked", &blocking, &blocking, NOW, 1),
+            ("never decided", &empty, &empty, NOW, 1),
+        ] {
+            let mut blocks = ProvisionalBlocks::default();
+            blocks.decide_all(first, NOW);
+            blocks.block(&warning(Sanction::Block, None, 600), NOW);
+            blocks.decide_all(second, now);
+            assert_eq!(blocks.count(), left, "{case}");
+        }
     }
 
     #[test]

@@ -597,7 +597,7 @@ impl FirewallWorker {
         let has_mode_changed = self.watch_only_reason.is_some() != watching.is_some();
         self.watch_only_reason = watching;
         self.upto = upto;
-        self.provisional.decide_all(plan);
+        self.provisional.decide_all(plan, now);
         self.pairs.decide(&plan.pairs, now);
         self.at_systems.replace_all_decisions(&plan.at_systems);
         let was_closed = self.firewall.is_none();
