@@ -5,7 +5,7 @@
 //!  chapter n ──sound──> chapter n + 1
 //!    │ damaged
 //!    ├─ only the note of its checksums ────────> compared with the seal, noted again
-//!    ├─ the log still holds all its entries ───> unsealed: it is sealed again in the background
+//!    ├─ the log still holds all its entries ───> unsealed with all later ones, and sealed again
 //!    └─ else: ask the others ──> the same seal, the same leaves? install ; else refuse to start
 //! ```
 //!
@@ -62,7 +62,7 @@ pub fn first_checked<D: Disk>(place: DataPlace<'_, D>, commit: LogIndex) -> Chap
 pub struct Mended {
     /// The chapters that are still damaged or without files; `None` if the check did not finish.
     pub lacking: Option<Vec<ChapterNumber>>,
-    /// Whether files were fetched, or damaged states were removed.
+    /// Whether files were fetched or written again, or damaged states were removed.
     pub has_changed: bool,
 }
 
@@ -183,19 +183,22 @@ fn mend_all<D: Disk>(
     let mut damaged = Vec::new();
     let predecessors = std::iter::once(None).chain(seals.iter().map(Some));
     for (seal, before) in seals.iter().zip(predecessors) {
-        if only.is_none_or(|only| only.binary_search(&seal.chapter).is_ok())
-            && let Some(damage) = chapter::find_damage(disk, data, seal)?
-        {
-            let is_list_rebuilt = concerns_checksum_list(&damage.why)
-                && chapter::rebuild_sidecar(disk, data, seal, before)?;
-            mended.has_changed |= is_list_rebuilt;
-            if !is_list_rebuilt {
-                damaged.push(Incomplete {
-                    seal,
-                    before,
-                    damage,
-                });
-            }
+        if only.is_some_and(|only| only.binary_search(&seal.chapter).is_err()) {
+            continue;
+        }
+        let Some(damage) = chapter::find_damage(disk, data, seal)? else {
+            mended.has_changed |= restore_seal((disk, data), seal, before)?;
+            continue;
+        };
+        let is_list_rebuilt = concerns_checksum_list(&damage.why)
+            && chapter::rebuild_sidecar(disk, data, seal, before)?;
+        mended.has_changed |= is_list_rebuilt;
+        if !is_list_rebuilt {
+            damaged.push(Incomplete {
+                seal,
+                before,
+                damage,
+            });
         }
     }
     if damaged.is_empty() {
@@ -222,6 +225,23 @@ fn mend_all<D: Disk>(
             damaged.len()
         ))
     })
+}
+
+/// Writes the seal of a sound chapter again if its file has changed or cannot be read. A running
+/// host has the seals in memory, so only its next start would notice. Returns whether it has written.
+fn restore_seal<D: Disk>(
+    place: DataPlace<'_, D>,
+    seal: &Seal,
+    before: Option<&Seal>,
+) -> Result<bool, ChapterError> {
+    let (disk, data) = place;
+    let stored = chapter::read_seal(disk, data, seal.chapter);
+    if stored.is_ok_and(|stored| stored.as_ref() == Some(seal)) {
+        return Ok(false);
+    }
+    chapter::install(disk, data, seal, before)?;
+    tracing::warn!(chapter = %seal.chapter, "the chapter's seal was damaged and is written again");
+    Ok(true)
 }
 
 /// Fetches what these chapters lack. Those that this host could not give stay in the list.
@@ -326,7 +346,7 @@ impl<D: Disk> Repair<'_, D> {
             return Ok(());
         }
         if self.log.base().index <= self.last_sealed_index() {
-            chapter::unseal(self.disk, self.data, chapter)?;
+            self.unseal_from(chapter)?;
             tracing::warn!(%chapter, "the log still has the chapter's entries; it is sealed again");
             return Ok(());
         }
@@ -346,6 +366,23 @@ impl<D: Disk> Repair<'_, D> {
              copy of the directory, remove this host from the cluster and let it join as a new host",
             damaged.why
         )
+    }
+
+    /// Unseals a chapter and all later ones, which the check does not reach and which would come
+    /// back unchecked. The newest goes first, so that a crash leaves no gap.
+    fn unseal_from(&self, first: ChapterNumber) -> Result<(), ChapterError> {
+        let has_seal = |chapter| match chapter::read_seal(self.disk, self.data, chapter) {
+            Err(error) if error.is_damage() => Ok(true),
+            read => read.map(|seal| seal.is_some()),
+        };
+        let mut last = first;
+        while has_seal(next(last))? {
+            last = next(last);
+        }
+        for number in (first.get()..=last.get()).rev() {
+            chapter::unseal(self.disk, self.data, ChapterNumber::new(number))?;
+        }
+        Ok(())
     }
 
     fn fetch(

@@ -272,6 +272,38 @@ fn a_chapter_whose_entries_are_in_the_log_is_sealed_again() {
     );
 }
 
+#[test]
+fn damage_behind_a_chapter_that_is_sealed_again_does_not_come_back() {
+    let mut local = Host::aged("behind", 3);
+    for chapter in [1, 3] {
+        let path = directory(&local, chapter).join("entries.zst");
+        fs::write(&path, with_flipped_bit(&fs::read(&path).unwrap())).unwrap();
+    }
+    local.repair(&mut Others(Vec::new())).unwrap();
+    for chapter in 1..=3 {
+        local.seal(chapter);
+        let seals = chapter::read_seals(&StdDisk, &local.data).unwrap();
+        assert_eq!(seals.len() as u64, chapter);
+    }
+    local.check();
+}
+
+#[test]
+fn a_running_host_writes_a_damaged_seal_again() {
+    let local = Host::new("running");
+    let history = local.history();
+    let no_host = &mut Others(Vec::new());
+    assert!(!mend(&history, None, no_host).0.has_changed);
+
+    let path = directory(&local, 2).join(chapter::SEAL);
+    let original = fs::read(&path).unwrap();
+    fs::write(&path, with_flipped_bit(&original)).unwrap();
+    let (mended, result) = mend(&history, None, no_host);
+    result.unwrap();
+    assert!(mended.has_changed);
+    assert_eq!(fs::read(&path).unwrap(), original);
+}
+
 struct Host {
     data: PathBuf,
     wal: Wal<StdDisk>,
