@@ -21,7 +21,9 @@ def test_a_full_ceph_lets_servers_go(cluster: Cluster, ceph: Ceph):
     with ceph.full():
         await_alert_about_ceph(cluster.host, "full")
         writing.begin_write()
-        once_settled(cluster, "server remove writing")
+        cluster.settle()
+        assert "no room to keep its data" in cluster.host.refusal("server remove writing")
+        once_settled(cluster, "server remove writing --purge")
         once_settled(cluster, "server remove deleted --purge")
         wait("their images go", lambda: ceph.images() == {pbx.image}, pause=1)
 
