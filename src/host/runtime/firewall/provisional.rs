@@ -197,6 +197,10 @@ fn covers(plan: AddressPlan, sanction: Sanction, now: Timestamp) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use log_format::ids::HostId;
+    use projections::model::Model;
+    use projections::protection::firewall::desired_plan;
+
     use super::*;
 
     const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
@@ -302,11 +306,11 @@ mod tests {
     #[test]
     fn a_whole_plan_ends_a_block_only_if_the_log_has_unblocked_the_address() {
         let until = NOW.after(MINUTE);
+        let empty = desired_plan(&Model::default().protection(), HostId::new(1), NOW);
         let blocking = FirewallPlan {
             soft_blocked: [(ADDRESS, until)].into(),
-            ..FirewallPlan::default()
+            ..empty.clone()
         };
-        let empty = FirewallPlan::default();
         for (case, first, second, now, left) in [
             ("unblocked", &blocking, &empty, NOW, 0),
             ("run out", &blocking, &empty, until, 1),
