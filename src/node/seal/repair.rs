@@ -228,7 +228,7 @@ fn mend_all<D: Disk>(
 }
 
 /// Writes the seal of a sound chapter again if its file has changed or cannot be read. A running
-/// host has the seals in memory, so only its next start would notice. Returns whether it has written.
+/// host has the seals in memory, so only a start would notice. Returns whether it has written.
 fn restore_seal<D: Disk>(
     place: DataPlace<'_, D>,
     seal: &Seal,

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-/// How far a search near the start of a range looks first. So many timestamps fill a few cache lines.
+/// How far a search near the start of a range looks first: a few cache lines of timestamps.
 const FIRST_STEP: usize = 64;
 
 /// Numbers with a common base, in as few bits as the largest difference needs.
